@@ -81,3 +81,30 @@ drop trigger if exists following_of_subscription on rowbell.subscriptions;
 drop trigger if exists templates_of_subscription on rowbell.subscriptions;
 drop trigger if exists body_of_type on rowbell.type_schemas;
 drop trigger if exists body_of_type on rowbell.object_types;
+
+create table rowbell.former_urls (
+  subscription_id int not null,
+  since           timestamptz not null,
+  until           timestamptz not null,
+  url             text not null,
+  primary key (subscription_id, until)
+);
+create index former_urls_age on rowbell.former_urls (until);
+create table rowbell.removed_endpoints (
+  subscription_id int primary key,
+  name            text not null,
+  kind            text not null,
+  owner           name not null,
+  customer        text not null,
+  scope           text not null,
+  removed_at      timestamptz not null default clock_timestamp()
+);
+create index removed_endpoints_age on rowbell.removed_endpoints (removed_at);
+create index removed_endpoints_customer on rowbell.removed_endpoints (customer, scope, owner, removed_at);
+create table rowbell.removed_jobs (
+  subscription_id int not null,
+  event_seq       bigint not null,
+  state           text not null,
+  primary key (subscription_id, event_seq)
+);
+create index removed_jobs_event on rowbell.removed_jobs ((event_seq + 0));

@@ -47,6 +47,7 @@ struct api_request {
     int refusal; // the status, while the request is held
     bool is_poll;
     unsigned empty_answers; // of the database to this poll
+    char *empty_answer;     // owned; the last of them, which also tells of a gap
     uint64_t mark;          // see job_watch_mark
     uint64_t ends_ms;       // of its wait; 0 before the first answer
     struct api_request *prev, *next;
@@ -74,6 +75,7 @@ static struct reply request_end(struct api_request *request, int status) {
     metric_add(METRIC_PORTAL_REQUESTS, request->route->operation, status_class, 1);
     metric_set(METRIC_PORTAL_OPEN, nullptr, nullptr, (double)--request->api->open_count);
     buffer_free(&request->input.parameters);
+    free(request->empty_answer);
     free(request);
     return reply;
 }
@@ -145,8 +147,11 @@ static void on_parked_over(void *arg) {
     metric_set(METRIC_PORTAL_PARKED, nullptr, nullptr, (double)--api->parked_count);
     // Events that are leased to a client that has gone would reach its successor only when the lease ends.
     if (poll_is_over(request) || http_exchange_is_abandoned(request->reply.exchange)) {
+        char *answer = request->empty_answer; // a poll without one has ended because its client has gone
+        request->empty_answer = nullptr;
         struct reply reply = request_end(request, 200);
-        reply_json(&reply, 200, "{\"data\":[]}");
+        reply_json(&reply, 200, answer ? answer : "{\"data\":[]}");
+        free(answer);
     } else {
         queue_join(request, customer);
     }
@@ -204,6 +209,8 @@ static void on_answer(void *arg, const struct db_reply *answer, const struct err
         const PGresult *empty = answer->results[0];
         request->ends_ms = request->arrived_ns / 1000000 + 1000 * (uint64_t)db_int(empty, 0, WAIT_SECONDS);
         if (!poll_is_over(request)) {
+            free(request->empty_answer);
+            request->empty_answer = memory_copy_text(db_text(empty, 0, BODY));
             struct customer *customer = customers_ref(request->customer);
             struct customers *customers = &request->api->customers;
             queue_leave(request);

@@ -2,12 +2,13 @@
 
 -- INTERNAL for operator.
 -- True if a person means this event by a text in lower case: its subject, its key, or a beginning of its table's name
--- and the key, as in `post 7` for posts/7.
+-- and the key, as in `post 7`, `post #7`, `post id 7` or `#7` for posts/7.
 create or replace function rowbell.event_is_named(event rowbell.events, words text) returns boolean
 language plpgsql stable as $$
 declare
   subject text := event.subject;
   key     text;
+  name    text;   -- what stands before the key
 begin
   if strpos(subject, '%') > 0 then
     begin
@@ -17,9 +18,15 @@ begin
   end if;
   subject := lower(subject);
   key := substr(subject, strpos(subject, '/') + 1);
-  return words in (subject, key, lower(event.subject), lower(event.key))
-      or right(words, length(key) + 1) in (' ' || key, '/' || key)
-         and subject ^@ nullif(rtrim(left(words, -length(key) - 1)), '');
+  if words in (subject, key, lower(event.subject), lower(event.key)) then
+    return true;
+  elsif (right(words, length(key)) = key) is not true then
+    return false;
+  end if;
+  name := left(words, -length(key));
+  return name ~ '(.[ /:=]|#)$'
+     and (subject ^@ rtrim(name, ' /:=#')
+          or subject ^@ regexp_replace(rtrim(name, ' /:=#'), '(^|[ _.]+)(id|no[.]?|number)$', ''));
 end $$;
 
 -- INTERNAL for operator.

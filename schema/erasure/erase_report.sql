@@ -56,8 +56,10 @@ begin
        array(select s.name from rowbell.subscriptions s
               where s.scope = erasure.scope and erasure.subject is null and not erasure.has_text order by 1),
        'These subscriptions of the scope have URLs and secrets. Remove them.'),
-      ('requests', case when not exists (select from rowbell.portal_requests) then '{}'::text[] end,
-       'The portal keeps each change of an endpoint, with its URL and description, for a day.'),
+      ('requests', case when not exists (select from rowbell.portal_requests union all select from rowbell.former_urls
+                                         union all select from rowbell.removed_endpoints) then '{}'::text[] end,
+       'The portal keeps each change of an endpoint, with its URL and description, for a day. Former URLs, and the '
+       'customers of removed endpoints, stay until --keep-attempts.'),
       ('answers', case when erasure.has_text and erasure.subject is null then '{}'::text[] end,
        case when erasure.subject is null
             then 'Answers to pruned events stay until --keep-attempts, unless their subscription has this scope.'

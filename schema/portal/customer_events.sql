@@ -1,5 +1,5 @@
--- A customer's log of events: those that one of its endpoints has a job or an attempt for. It reads the rows of these
--- endpoints, and never walks through the outbox, which is mostly other tenants'.
+-- A customer's log of events: those that one of its endpoints has a job or an attempt for, or had at its removal. It
+-- reads the rows of these endpoints, and never walks through the outbox, which is mostly other tenants'.
 
 -- Returns the highest `most` seqs below `before` that these endpoints have a job or an attempt for, in descending
 -- order. Attempts are kept by their time, so the newest ones only give a floor. All attempts of the events above it
@@ -25,6 +25,9 @@ begin
         where w.subscription_id = any (array[endpoint_id]) and w.event_seq < before
         order by w.subscription_id desc, w.event_seq desc limit most)
       union all
+      (select r.event_seq from rowbell.removed_jobs r where r.subscription_id = endpoint_id and r.event_seq < before
+        order by r.event_seq desc limit most)
+      union all
       select a.event_seq from unnest('{true,false}'::boolean[]) as outcome cross join lateral (
         select k.event_seq from rowbell.endpoint_attempts k
          where k.subscription_id = endpoint_id and k.failed = outcome and k.started_at >= since
@@ -44,23 +47,48 @@ begin
     order by 1 desc limit most);
 end $$;
 
--- Returns what has become of an event at each endpoint of a link that has a job or an attempt for it.
-create or replace function rowbell.event_deliveries(link rowbell.portal_links, seq bigint, is_test boolean)
-returns setof jsonb
+-- Returns the ids of the endpoints whose events a link's log has: its present ones, and the last 100 that were removed.
+create or replace function rowbell.endpoints_logged(link rowbell.portal_links) returns int[]
+language plpgsql stable set search_path = pg_catalog, pg_temp set enable_seqscan = off as $$
+begin
+  return array(select s.id from rowbell.endpoints_of(link) s
+               union all
+               (select r.subscription_id from rowbell.removed_endpoints r
+                 where r.customer = link.customer and r.scope = link.scope and r.owner = link.owner
+                 order by r.customer desc, r.scope desc, r.owner desc, r.removed_at desc limit 100)
+               order by 1);
+end $$;
+
+-- Returns what has become of an event at each of these endpoints that has a job or an attempt for it. The URL is the
+-- one that accepted the event; or else the one that it waits for; or else that of its last attempt.
+create or replace function rowbell.event_deliveries(endpoint_ids int[], seq bigint, is_test boolean)
+returns table (endpoint_id int, delivery jsonb)
 language plpgsql stable set search_path = pg_catalog, pg_temp
 set enable_seqscan = off set enable_bitmapscan = off set plan_cache_mode = force_generic_plan as $$
 begin
   return query
-    select jsonb_build_object(
-             'endpoint_id', s.name, 'url', rowbell.url_visible(s.settings), 'wait', d.wait,
-             'state', case when d.wait is not null then 'waiting' else d.state end)
-      from rowbell.endpoints_of(link) s cross join rowbell.delivery_state(s.id, seq, is_test) d
-     where rowbell.job_exists(s.id, seq) or exists (select from rowbell.attempts_listed(s.id, seq))
-     order by s.id;
+    select n.id, jsonb_build_object(
+             'endpoint_id', s.name, 'kind', s.kind, 'removed', s.is_removed, 'wait', d.wait, 'repeat', d.repeat,
+             'state', case when is_waiting then 'waiting' else d.state end,
+             'url', case when is_waiting then s.url else rowbell.endpoint_url_at(n.id, (
+                      select x.started_at from rowbell.attempts_listed(n.id, seq) x
+                       where not x.failed or d.state <> 'delivered' order by x.started_at desc limit 1)) end)
+      from (select m.id from unnest(endpoint_ids) as m (id)
+             where rowbell.job_exists(m.id, seq) or exists (select from rowbell.attempts_listed(m.id, seq))
+                or (select true from rowbell.removed_jobs j where j.subscription_id = m.id and j.event_seq = seq)
+            offset 0) n   -- offset 0: the rest is looked up only for these
+     cross join lateral (
+       select k.name, k.kind, rowbell.url_visible(k.settings), false from rowbell.subscriptions k where k.id = n.id
+       union all
+       select r.name, r.kind, null, true from rowbell.removed_endpoints r where r.subscription_id = n.id
+       limit 1) as s (name, kind, url, is_removed)
+     cross join rowbell.delivery_state(n.id, seq, is_test) d
+     cross join lateral (select d.wait is not null and d.state <> 'delivered') as w (is_waiting)
+     order by n.id;
 end $$;
 
--- Returns an event as the API shows it, or NULL if the link does not offer it or no endpoint was to get it.
-create or replace function rowbell.event_json(link rowbell.portal_links, seq bigint) returns jsonb
+-- Returns an event as the API shows it, or NULL if the link does not offer it or none of these endpoints was to get it.
+create or replace function rowbell.event_json(link rowbell.portal_links, endpoint_ids int[], seq bigint) returns jsonb
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 begin
   return (
@@ -68,7 +96,8 @@ begin
              'id', o.id, 'type', o.type, 'subject', o.subject, 'deliveries', d.deliveries,
              'timestamp', (select rowbell.event_time(e) from rowbell.events e where e.seq = event_json.seq))
       from rowbell.offer_event(link, seq) o cross join lateral (
-        select array(select rowbell.event_deliveries(link, seq, o.type = 'rowbell.test')) offset 0) as d (deliveries)
+        select array(select v.delivery from rowbell.event_deliveries(endpoint_ids, seq, o.type = 'rowbell.test') v)
+        offset 0) as d (deliveries)
      where d.deliveries <> '{}');
 end $$;
 
@@ -97,8 +126,9 @@ declare
   until     constant timestamptz := rowbell.input_time(parameters, 'until');
   of_type   constant text := rowbell.input_text(parameters, 'type', '[!-~]{1,255}', 'an event type or a pattern');
   words     constant text :=
-    lower(rowbell.trimmed(rowbell.input_text(parameters, 'search', '.+', 'an id, a subject or a key')));
-  endpoints constant int[] := array(select s.id from rowbell.endpoints_of(link) s);
+    lower(rowbell.trimmed(rowbell.input_text(parameters, 'search', '.+', 'an id, a subject, a key or a type')));
+  endpoints constant int[] := rowbell.endpoints_logged(link);
+  named_ids constant int[] := rowbell.types_named(words);
   named     constant bigint[] := rowbell.search_seqs(endpoints, words);
   lowest    constant bigint := case when since is null then 0 else rowbell.seq_before(since) end;
   type_ids  constant int[] := array(
@@ -106,45 +136,49 @@ declare
   reach     int;
   looked    bigint[];
   seqs      bigint[];
+  events    jsonb[];
   reached   bigint;
 begin
   perform rowbell.portal_refuse('invalid', 'until must be later than since.', 'until') where until <= since;
   foreach reach in array array[most + 1, 10000] loop
     looked := array(select seq from unnest(coalesce(named, rowbell.endpoints_seqs(endpoints, before, reach))) as seq
                      where seq > lowest and seq < before);
-    seqs := array(
-      select n.seq from unnest(looked) as n (seq)
-       where (select case when (of_type is null or e.type_id = any (type_ids))
-                               and (words is null or named is not null or rowbell.event_is_named(e, words))
-                               and ((since, until) is null or rowbell.event_is_within(e, since, until))
-                          then rowbell.event_json(link, e.seq) is not null end
-                from rowbell.events e where e.seq = n.seq)
-       limit most + 1);
+    select coalesce(array_agg(m.seq), '{}'), coalesce(array_agg(m.event), '{}') into seqs, events from (
+      select n.seq, j.event from unnest(looked) as n (seq) cross join lateral (
+        select case when (of_type is null or e.type_id = any (type_ids))
+                         and (words is null or named is not null or e.type_id = any (named_ids)
+                              or rowbell.event_is_named(e, words))
+                         and ((since, until) is null or rowbell.event_is_within(e, since, until))
+                    then rowbell.event_json(link, endpoints, e.seq) end
+          from rowbell.events e where e.seq = n.seq offset 0) as j (event)   -- offset 0: it is made once
+       where j.event is not null limit most + 1) m;
     reached := case when cardinality(seqs) > most then seqs[most] when named is null then looked[reach] end;
     exit when cardinality(seqs) > most or reached is null;
   end loop;
   return jsonb_build_object(
-    'data', array(select rowbell.event_json(link, seq) from unnest(seqs[:most]) as seq), 'next_cursor', reached::text,
+    'data', events[:most], 'next_cursor', reached::text,
     'reached_at', (select e.occurred_at from rowbell.events e cross join rowbell.offer_event(link, e.seq)
                     where e.seq = reached));
 end $$;
 
--- Answers get_event. Each delivery also has its body and its newest attempts.
+-- Answers get_event. Each delivery also has its newest attempts, and its body unless the endpoint is gone.
 create or replace function rowbell.portal_event(link rowbell.portal_links, id text) returns jsonb
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
   most_attempts constant int := 20;
   seq           constant bigint := (rowbell.search_seqs('{}', lower(id)))[1];
-  event         constant jsonb := rowbell.event_json(link, seq);
+  endpoints     constant int[] := rowbell.endpoints_logged(link);
+  event         constant jsonb := rowbell.event_json(link, endpoints, seq);
 begin
   perform rowbell.portal_refuse('not_found', 'There is no such event.') where event is null;
   return event || jsonb_build_object('deliveries', array(
-    select delivery || rowbell.portal_body(link, s, seq, coalesce((a.entries[1]).attempt, 1))
-           || jsonb_build_object('attempts', rowbell.attempts_json(link, a.entries))
-      from jsonb_array_elements(event -> 'deliveries') as delivery
-      join rowbell.subscriptions s on s.name = delivery ->> 'endpoint_id'
+    select v.delivery || jsonb_build_object('attempts', rowbell.attempts_json(link, a.entries))
+           || coalesce((select rowbell.portal_body(link, s, seq, coalesce((a.entries[1]).attempt, 1))
+                          from rowbell.subscriptions s where s.id = v.endpoint_id),
+                       '{"body": null, "body_note": "The endpoint was removed."}')
+      from rowbell.event_deliveries(endpoints, seq, event ->> 'type' = 'rowbell.test') v
      cross join lateral (
-       select array(select x from rowbell.attempts_listed(s.id, seq) x
+       select array(select x from rowbell.attempts_listed(v.endpoint_id, seq) x
                      order by x.started_at desc, x.attempt desc limit most_attempts) offset 0) as a (entries)
-     order by s.id));
+     order by v.endpoint_id));
 end $$;

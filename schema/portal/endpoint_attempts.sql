@@ -60,6 +60,7 @@ create or replace function rowbell.endpoint_attempts_restart(was rowbell.subscri
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 begin
   delete from rowbell.endpoint_attempts x where x.subscription_id = was.id;
+  delete from rowbell.former_urls f where f.subscription_id = was.id;
   insert into rowbell.endpoint_attempts (subscription_id, failed, started_at, event_seq, attempt)
     select was.id, a.class <> 'delivered', a.started_at, a.event_seq, a.attempt
       from (select w.event_seq from rowbell.jobs_waiting w

@@ -38,10 +38,24 @@ begin
   perform rowbell.worker_end(endpoint.owner, ack_ids::uuid[]);
 end $$;
 
+-- Ends the leases on an endpoint's jobs in a range of seqs, so that the next poll gets these again.
+create or replace function rowbell.pull_take_back(endpoint rowbell.subscriptions, after_seq bigint, last_seq bigint)
+returns void
+language plpgsql set search_path = pg_catalog, pg_temp set enable_seqscan = off set enable_bitmapscan = off as $$
+begin
+  perform rowbell.worker_release(array_agg(rowbell.worker_token(j.subscription_id, j.event_seq, j.lease_token)),
+                                 rowbell.ticket_of(endpoint.owner))
+     from rowbell.jobs j
+    where j.subscription_id = endpoint.id and j.event_seq > after_seq and j.event_seq <= last_seq
+      and j.lease_until > now()
+   having count(*) > 0;
+end $$;
+
 -- Leases the next jobs, and returns each with its body as JSON. A job whose body cannot be made is poisoned, as a
 -- webhook's is. Templates can enlarge the bodies, so the jobs beyond 1 MiB are given back. The result is text, because
--- jsonb would reorder the members of a template.
-create or replace function rowbell.pull_fetch(endpoint rowbell.subscriptions, most int, lease interval) returns text[]
+-- jsonb would reorder the members of a template. as_text: each body is a string, whose numbers no parser can round.
+create or replace function rowbell.pull_fetch(endpoint rowbell.subscriptions, most int, lease interval, as_text boolean)
+returns text[]
 language plpgsql set search_path = pg_catalog, pg_temp
 set enable_seqscan = off set enable_bitmapscan = off set plan_cache_mode = force_generic_plan as $$
 declare
@@ -74,6 +88,7 @@ begin
         rowbell.body_around(endpoint, item.event, types[item.place], item.data, item.is_body, item.traceparent);
     end if;
     if item.denied is null then
+      item.data := case when as_text then to_json(item.data)::text else item.data end;
       entries := entries || format('{"id":"%s","type":%s,"attempt":%s,"ack_id":"%s","body":%s}',
                                    rowbell.event_id((item.event).occurred_at, item.seq), to_json(types[item.place]),
                                    attempts[item.place], tokens[item.place], item.data);
@@ -108,10 +123,11 @@ begin
     perform rowbell.portal_refuse('invalid', 'This route has no query. Send a JSON object as the body.');
   end if;
   given := rowbell.input_body(
-    body, '{"ack": "array", "max": "number", "wait_seconds": "number", "lease_seconds": "number"}', null);
+    body, '{"ack": "array", "max": "number", "wait_seconds": "number", "lease_seconds": "number",
+            "body_as_text": "boolean"}', null);
   most := coalesce(rowbell.input_number(given, 'max', 0, 1000), 100);
   lease := make_interval(secs => coalesce(rowbell.input_number(given, 'lease_seconds', 1, 3600), 60));
-  wait_seconds := coalesce(rowbell.input_number(given, 'wait_seconds', 0, 25), 20);
+  wait_seconds := coalesce(rowbell.input_number(given, 'wait_seconds', 0, 25), 10);   -- proxies often allow 15
   if given -> 'ack' not in ('null', '[]') then
     perform rowbell.pull_acknowledge(endpoint, rowbell.call_texts(given, 'ack'));
   end if;
@@ -126,10 +142,12 @@ begin
     wait_seconds := null;
     return;
   elsif most > 0 then
-    entries := rowbell.pull_fetch(endpoint, most, lease);
+    entries := rowbell.pull_fetch(endpoint, most, lease, given @> '{"body_as_text": true}');
   end if;
   status := 200;
-  answer := format('{"data":[%s]}', array_to_string(entries, ','));
+  -- Each answer tells of a gap, because any one answer can be lost.
+  answer := format('{"data":[%s],%s', array_to_string(entries, ','),
+                   substr((rowbell.endpoint_set_aside(endpoint.id)).gap::text, 2));
   if entries <> '{}' or most = 0 then
     wait_seconds := null;
   else

@@ -61,8 +61,9 @@ begin
 end $$;
 
 -- INTERNAL for dispatcher.
--- Deletes at most `most` each of expired links, requests of more than a day ago, and batches. Returns their number.
--- A batch follows the retention of attempts: it stays while its endpoint has one from up to an hour after it.
+-- Deletes at most `most` each of expired links, requests of more than a day ago, batches and the notes of
+-- endpoint_past.sql. Returns their number. A batch follows the retention of attempts: it stays while its endpoint has
+-- one from up to an hour after it. The notes stay while they have attempts or events.
 create or replace function rowbell.prune_portal(most int default 1000) returns bigint
 language sql security definer set search_path = pg_catalog, pg_temp
 set enable_seqscan = off set enable_sort = off set jit = off
@@ -84,6 +85,29 @@ begin atomic
        and (select true from rowbell.endpoint_attempts x
              where x.subscription_id = b.subscription_id and x.failed = any ('{true,false}')
                and x.started_at < b.sent_at + interval '1 hour' limit 1) is null
+    returning 1),
+  urls as (
+    delete from rowbell.former_urls f
+     where f.ctid = any (array(select k.ctid from rowbell.former_urls k where k.until < now() - interval '1 hour'
+                                order by k.until limit most for update skip locked))
+       and (select true from rowbell.endpoint_attempts x
+             where x.subscription_id = f.subscription_id and x.failed = any ('{true,false}')
+               and x.started_at between f.since and f.until limit 1) is null
+    returning 1),
+  jobs as (   -- only this statement has `+ 0`, so the log's lookups always take the primary key
+    delete from rowbell.removed_jobs j
+     where j.ctid = any (array(select k.ctid from rowbell.removed_jobs k order by k.event_seq + 0 limit most))
+       and (j.event_seq <= (select p.passed_seq from rowbell.pruning p)
+            or (select true from rowbell.events e where e.seq = j.event_seq) is null)
+    returning 1),
+  endpoints as (
+    delete from rowbell.removed_endpoints r
+     where r.ctid = any (array(select k.ctid from rowbell.removed_endpoints k
+                                where k.removed_at < now() - interval '1 hour'
+                                order by k.removed_at limit most for update skip locked))
+       and (select true from rowbell.endpoint_attempts x where x.subscription_id = r.subscription_id limit 1) is null
+       and (select true from rowbell.removed_jobs j where j.subscription_id = r.subscription_id limit 1) is null
     returning 1)
-  select (select count(*) from links) + (select count(*) from requests) + (select count(*) from batches);
+  select count(*) from (table links union all table requests union all table batches union all table urls
+                        union all table jobs union all table endpoints) deleted;
 end;

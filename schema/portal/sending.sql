@@ -84,6 +84,7 @@ begin
   if rowbell.retry_job_as(endpoint.name, seq, rowbell.link_ticket(link)) is null then
     perform rowbell.portal_refuse('conflict', gone);
   end if;
+  perform rowbell.pull_take_back(endpoint, seq - 1, seq) where endpoint.kind = 'pull';
   return jsonb_build_object('event_id', event);
 end $$;
 
@@ -133,6 +134,7 @@ begin
             order by w.subscription_id, w.event_seq limit size)
           order by 1 limit size) as n (event_seq, is_on_its_way, last_class);
   queued := step.on_way + rowbell.portal_requeue(link, endpoint, after_seq, step.last_seq, null, null, is_dry);
+  perform rowbell.pull_take_back(endpoint, after_seq, step.last_seq) where endpoint.kind = 'pull' and not is_dry;
   perform rowbell.waits_end(array[endpoint.id], 0) where after_seq = 0 and not is_dry;
   return jsonb_build_object('queued', queued, 'next_cursor', case when step.is_full then step.last_seq::text end)
          || jsonb_strip_nulls(jsonb_build_object('erased', nullif(step.erased, 0)));

@@ -73,6 +73,7 @@ begin
   end loop;
   -- Its links would show no endpoints, and customers would add them again.
   delete from rowbell.portal_links l where l.owner = old_owner;
+  update rowbell.removed_endpoints r set owner = new_owner where r.owner = old_owner;
   -- The right to private types moves with them. Setting `types` computes the worker's routes again.
   update rowbell.subscriptions s set chosen_by = new_owner, types = s.types
    where s.chosen_by = old_owner and rowbell.may_manage(caller, s.owner);

@@ -37,7 +37,7 @@ test('docs/delivery/portal.md leads from an empty database to a link, and on to 
   assert.equal(START.match(/^\S/gm).length, 4);
   const { env, sh, sql, url, superuserUrl } = await world(t, 'select', [], { migrated: false, roles: false });
   const received = [];
-  await openReceiver(null, ({ body }) => void received.push(JSON.parse(body).data.new), { port: ports[3000] });
+  await openReceiver(null, ({ body }) => (received.push(JSON.parse(body).data.new), [200, {}, 'thanks']), { port: ports[3000] });
 
   const start = inNewFolder(t, writing(FILE) + START.replace('rowbell dev', '$& --listen 127.0.0.1:0'));
   const dev = await serve(t, env, start, /#token=/, /customer portal: http/);
@@ -48,6 +48,10 @@ test('docs/delivery/portal.md leads from an empty database to a link, and on to 
   sql(WRITE);
   await until('all is delivered', () => received.length > 0 && sql('select count(*) from rowbell.job_states') === '0');
   assert.deepEqual(received, [{ total: 25 }]);
+  const read = async path => (await fetch(withPorts(`http://127.0.0.1:8090/api/v1${path}`),
+    { headers: { authorization: `Bearer ${link.match(/rbp_\w+/)}`, connection: 'close' } })).json();
+  const attempts = `/endpoints/${(await read('/endpoints')).data[0].id}/attempts`;
+  assert.equal((await read(`${attempts}/${(await read(attempts)).data[0].id}`)).answer, 'thanks');
   assert.equal((await endpoints(sql(VIEW), hooks)).status, 403);
   assert.match(sql(OWN_BODY), /#token=/);
 

@@ -159,6 +159,46 @@ test('a repeated acknowledgement does not count for an event that was sent again
   assert.deepEqual(await log(), ['leased']);
 });
 
+test('each answer after a gap tells of it, also one that has waited in vain', LONG, async () => {
+  const { id, ask, now, manage } = await puller('away', {}, { options: { expire_after: '1 day' } });
+  const told = async body => (({ data, ...gap }) => [data.length, gap])((await ask(body)).body);
+  assert.deepEqual(await told({ wait_seconds: 0 }), [0, { expired: 0, expired_events: 0, failed_events: 0 }]);
+  await order('away', 2);
+  await fannedOut();
+  await sql(`update rowbell.events set occurred_at = occurred_at - interval '2 days', fanned_out_at = fanned_out_at - interval '2 days' where scope = 'away';
+             select rowbell.expire_step(s, 100) from rowbell.subscriptions s where name = '${id}';
+             insert into orders (tenant, total) values ('away', 0), ('away', 1)`);
+  await fannedOut();
+  await sql(`select rowbell.job_fail(j, 'rejected', null) from (
+    select j from rowbell.jobs j join rowbell.subscriptions s on s.id = j.subscription_id where s.name = $1 limit 1) one`, [id]);
+  const gap = { expired: 2, expired_events: 2, failed_events: 1 };
+  assert.deepEqual(await told({ wait_seconds: 0 }), [1, gap]);
+  await sql('delete from rowbell.jobs where subscription_id = (select id from rowbell.subscriptions where name = $1)', [id]);
+  assert.deepEqual(await told({ wait_seconds: 2 }), [0, gap]);
+  await manage('POST', '/replay', {});
+  const got = [];
+  await until('the missing events', async () => got.push(...await now()) === 3);
+  assert.deepEqual(await told({ wait_seconds: 0 }), [0, { expired: 2, expired_events: 0, failed_events: 0 }]);
+});
+
+test('a poll waits 10 s by default, which a proxy with a limit of 15 s allows', LONG, async () => {
+  const { id, key } = await puller('idle');
+  assert.deepEqual(await sql("select wait_seconds from rowbell.portal_request($1, 'receive', $2, '{}', null)", [key, { endpoint: id }]), [{ wait_seconds: 10 }]);
+});
+
+test('Retry and Send missing hand out again what a poller holds', LONG, async () => {
+  const { now, poll, manage, endLeases } = await puller('holder'), long = { lease_seconds: 3600 };
+  await order('holder');
+  const ids = idsOf(await poll());
+  await endLeases();
+  assert.deepEqual(idsOf(await now(long)), ids);
+  assert.deepEqual([(await manage('POST', '/replay', { dry_run: true })).body.queued, await now()], [1, []]);
+  await manage('POST', '/replay', {});
+  assert.deepEqual(idsOf(await now(long)), ids);
+  await manage('POST', `/attempts/${(await manage('GET', '/attempts')).body.data[0].id}/retry`);
+  assert.deepEqual(idsOf(await now(long)), ids);
+});
+
 test('an answer ends at about 1 MiB, also if a template enlarges the events', LONG, async () => {
   const defaults = { body: JSON.stringify({ url: '{{endpoint.url}}', copies: Array(20).fill('{{data.new.status}}') }) };
   const { now } = await puller('wordy', { types: ['orders.create'] }, { options: { defaults } });
