@@ -3,7 +3,7 @@ import { Problem, endpointPath, request, withQuery } from "./api.js";
 import { typesMatching } from "./catalog.js";
 import { choiceOf, field, openDialog, select, toast } from "./controls.js";
 import { make, snippet } from "./dom.js";
-import { code, nameOf, notice, paragraph } from "./parts.js";
+import { code, nameOf, notice, oldSecretEnd, paragraph } from "./parts.js";
 import { showKey } from "./pull.js";
 
 /** @import { Endpoint, EventType, List } from "./types.js" */
@@ -17,10 +17,10 @@ function howToCheck({ signature, signature_header }) {
 
 /** @param {?string} secret null if the API repeats an answer that was lost @param {Endpoint} endpoint */
 export function showSecret(secret, endpoint) {
-  if (endpoint.kind === "pull") return showKey(secret);
+  if (endpoint.kind === "pull") return showKey(secret, endpoint);
   openDialog("Your signing secret", secret
     ? [paragraph("Your server uses this secret to check that a request comes from us. ", ...howToCheck(endpoint)),
-      snippet(secret), notice("warn", "Copy it now. It is shown only once.")]
+      snippet(secret), notice("warn", "Copy it now. It is shown only once."), oldSecretEnd(endpoint)]
     : notice("warn", "Your first try succeeded, but its answer with the secret was lost. Rotate the secret to get a new one."),
   { closeLabel: "Done" });
 }
@@ -30,8 +30,9 @@ export function rotateSecret(endpoint) {
   const { id, secrets_overlap } = endpoint, isPull = endpoint.kind === "pull";
   /** @param {FormData} values */
   async function action(values) {
-    const { secret } = await request("POST", `${endpointPath(id)}/secret`, { grace_seconds: Number(values.get("grace_seconds")) });
-    showSecret(secret, endpoint);
+    const { secret, old_secret_ends_at } =
+      await request("POST", `${endpointPath(id)}/secret`, { grace_seconds: Number(values.get("grace_seconds")) });
+    showSecret(secret, { ...endpoint, old_secret_ends_at });
   }
   openDialog(isPull ? "Rotate the key" : "Rotate the signing secret", !secrets_overlap ? [
     paragraph("You get a new secret, and the old one ends at once. Your server will refuse requests until it has the new one, ",
@@ -75,11 +76,14 @@ export async function setState({ id }, state) {
 /** @param {Endpoint} endpoint */
 export function remove({ id, url }) {
   async function action() {
-    await request("DELETE", endpointPath(id));
+    await request("DELETE", endpointPath(id)).catch((error) => {
+      if (error.status !== 404) throw error; // an earlier try has removed it, but its answer was lost
+    });
     location.hash = "/";
     toast("The endpoint was removed.");
   }
   openDialog("Remove this endpoint?",
-    paragraph(code(nameOf(url, id)), " gets no more events, not even those that are waiting. This cannot be undone."),
+    paragraph(code(nameOf(url, id)), " gets no more events, not even those that are waiting. This cannot be undone. ",
+      "Its past events stay under Events, without their bodies and answers."),
     { submit: { label: "Remove", className: "danger", action } });
 }

@@ -21,6 +21,12 @@ let requests = new AbortController();
  */
 const unanswered = new Map();
 
+/** A second test or retry does no harm, and the repeated answer would tell of one that may have failed long ago. */
+const ALWAYS_NEW = /\/(test|retry)$/;
+
+/** Makes the next POSTs new requests, also if they look like one whose answer was lost. */
+export const forgetUnanswered = () => unanswered.clear();
+
 /** @param {string} next */
 export function setToken(next) {
   token = next;
@@ -30,7 +36,7 @@ export function setToken(next) {
 export function abortRequests() {
   requests.abort();
   requests = new AbortController();
-  unanswered.clear();
+  forgetUnanswered();
 }
 
 /** @param {unknown} error */
@@ -73,7 +79,7 @@ export async function request(method, path, input, bearer = token) {
   const intent = `${method} ${path} ${body}`;
   const headers = new Headers({ authorization: `Bearer ${encodeURIComponent(bearer)}` });
   if (body) headers.set("content-type", "application/json");
-  if (method === "POST") {
+  if (method === "POST" && !ALWAYS_NEW.test(path)) {
     const key = unanswered.get(intent) ?? crypto.getRandomValues(new Uint32Array(4)).join("-"); // randomUUID needs HTTPS
     unanswered.set(intent, key);
     headers.set("idempotency-key", key);

@@ -1,11 +1,11 @@
 // An endpoint's attempts: the list, one attempt with its body and answer, and the result of a test.
 import { endpointPath, request, withQuery } from "./api.js";
-import { button, openDialog, toast } from "./controls.js";
+import { button, closeDialogs, openDialog, toast } from "./controls.js";
 import { div, make, record, section, small, snippet, table } from "./dom.js";
 import { badge, code, jsonSnippet, link, notice, paragraph, time } from "./parts.js";
-import { attemptFilterBar, findPage, pager } from "./search.js";
+import { attemptFilterBar, findPage, nothingFound, pager } from "./search.js";
 
-/** @import { Attempt, AttemptDetails, Endpoint, List, Session, Wait } from "./types.js" */
+/** @import { Attempt, AttemptDetails, Delivery, Endpoint, List, Session, Wait } from "./types.js" */
 
 const FILTERS = ["failed", "event", "batch", "subject", "type", "since", "until", "cursor"];
 const KEPT_BYTES = 4096; // of an answer
@@ -36,46 +36,60 @@ const WAITS = {
 /** Says what has become of an event that an attempt has not delivered. @param {Attempt["delivery"]} state @param {?Wait} wait */
 export const fate = (state, wait) => (wait ? [WAITS[wait.reason], time(wait.until)] : ENDS[state]);
 
+/** @type {Record<NonNullable<Delivery["repeat"]>, string>} */
+const REPEATS = {
+  waiting: "A repeat has not arrived yet. ", failed: "A repeat has failed.", expired: "A repeat has expired.", cancelled: "A repeat was cancelled.",
+};
+
+/** Says what has become of the repeat of a delivered event. @param {Delivery["repeat"]} repeat @param {?Wait} wait */
+export const repeatNote = (repeat, wait) => repeat && [REPEATS[repeat], wait && fate("waiting", wait)];
+
 /** @param {Attempt} attempt */
-const outlook = ({ succeeded, delivery, wait }) => !succeeded && small(fate(delivery, wait));
+const outlook = ({ succeeded, delivery, repeat, wait }) =>
+  !succeeded && small(repeat ? [ENDS.delivered, " ", repeatNote(repeat, wait)] : fate(delivery, wait));
+
+/** The text of an answer, or why there is none. @param {AttemptDetails} attempt */
+export function answerOf({ answer, answer_note }) {
+  const isCut = answer && new Blob([answer]).size > KEPT_BYTES - 4; // it ends before a character that does not fit
+  return div("field", make("h3", {}, "Your server's answer"), answer && snippet(answer),
+    small(answer_note ?? (isCut ? "Only its beginning is kept." : !answer && "No text was recorded.")));
+}
 
 /** @param {string} path of an attempt @param {boolean} wasDelivered */
 export async function sendAgain(path, wasDelivered) {
   async function action() {
     await request("POST", `${path}/retry`);
     /** @type {Attempt} */
-    const { wait } = await request("GET", path);
-    document.querySelector("dialog")?.close();
+    const { wait } = await request("GET", path).catch(() => ({})); // it is queued, whatever becomes of this request
+    closeDialogs();
     if (wait?.reason === "retry_after") toast("The event is queued, but your server has asked for a pause. A test that arrives ends it.", "warn");
     else toast("The event will be sent again.");
   }
   if (!wasDelivered) return action();
   openDialog("Send this event again?", paragraph("Your server has accepted it already. It gets a duplicate with the same ID."),
-    { submit: { label: "Send again", action } });
+    { submit: { label: "Send again", action }, isNested: true });
 }
 
 /** @param {string} path of the attempt @param {boolean} mayRetry */
 export async function openAttempt(path, mayRetry) {
   /** @type {AttemptDetails} */
   const attempt = await request("GET", path);
-  const { body, body_note, answer, answer_note } = attempt;
+  const { body, body_note } = attempt;
   const isPull = !attempt.url && (await request("GET", path.replace(/\/attempts\/.*/, ""))).kind === "pull";
   const wasDelivered = attempt.delivery === "delivered";
-  const isCut = answer && new Blob([answer]).size > KEPT_BYTES - 4; // it ends before a character that does not fit
   openDialog(attempt.type ?? "Attempt", [
     notice(attempt.succeeded ? "good" : "bad", attempt.message, outlook(attempt)),
     record([
       ["Event ID", code(attempt.event_id)],
       ["Subject", attempt.subject],
       ["Sent", time(attempt.started_at)],
-      ["URL", isPull ? null : attempt.url ?? "Not kept. The endpoint's URL may have changed since."],
+      ["URL", isPull ? null : attempt.url],
       ["Attempt", attempt.number],
       ["Duration", attempt.duration_ms !== null && `${Math.round(attempt.duration_ms)} ms`],
     ]),
-    !isPull && div("field", make("h3", {}, "Your server's answer"), answer && snippet(answer),
-      small(answer_note ?? (isCut ? "Only its beginning is kept." : !answer && "No text was recorded."))),
+    !isPull && answerOf(attempt),
     div("field", make("h3", {}, isPull ? "Body" : "Request body"), body && jsonSnippet(body), body_note && small(body_note)),
-  ], { className: "drawer", closeLabel: "Close", submit: mayRetry && attempt.event_id !== null &&
+  ], { className: "drawer", closeLabel: "Close", isNested: true, submit: mayRetry && attempt.event_id !== null &&
     { label: wasDelivered ? "Send again" : "Retry", className: wasDelivered ? "" : undefined, action: () => sendAgain(path, wasDelivered) } });
 }
 
@@ -85,8 +99,8 @@ export async function attemptList(session, id, query, mayRetry) {
   /** @type {import("./search.js").Page<Attempt>} */
   const page = await findPage(session, `${path}/attempts`, FILTERS, query);
   const sought = query.event ?? query.subject;
-  const empty = !FILTERS.some((name) => query[name]) ? "Nothing has been sent to this endpoint yet." : ["No attempts match. ",
-    sought && link(withQuery("/events", { search: sought }), "Search all events, also those that wait")];
+  const empty = [nothingFound("attempts", query, sought ?? query.batch) || "Nothing has been sent to this endpoint, or nothing that we still keep.",
+    sought && [" ", link(withQuery("/events", { search: sought }), "Search all events, also those that wait")]];
   /** @param {Attempt} it */
   const opener = (it) => button(it.type ?? "Unavailable event", () => openAttempt(`${path}/attempts/${it.id}`, mayRetry),
     { className: "opener", key: `${it.id} ${mayRetry}` });

@@ -14,6 +14,26 @@ export function toast(text, tone = "good") {
   setTimeout(() => message.remove(), TOAST_MS);
 }
 
+/** @param {Error} error */
+const alertOf = (error) => make("p", { className: "notice bad", role: "alert" }, error.message);
+
+/** The newest last. */
+const openDialogs = () => [...document.querySelectorAll("dialog")].filter((dialog) => dialog.open);
+
+export function closeDialogs() {
+  for (const dialog of openDialogs().reverse()) dialog.close();
+}
+
+/** A dialog covers the toasts, so it shows a failure itself. @param {HTMLElement} control @param {Error} error */
+function showFailure(control, error) {
+  const dialog = openDialogs().at(-1);
+  if (!dialog) return toast(error.message, "bad");
+  const message = alertOf(error);
+  dialog.querySelector("[role=alert]")?.remove();
+  (dialog.contains(control) ? control.parentElement : dialog.firstElementChild)?.after(message);
+  message.scrollIntoView({ block: "center" }); // a drawer's buttons cover its lower edge
+}
+
 /** @param {HTMLElement} control @param {() => unknown} action @param {(error: Error) => void} onError */
 async function run(control, action, onError) {
   if (control.ariaDisabled) return;
@@ -34,7 +54,7 @@ async function run(control, action, onError) {
  */
 export function button(label, action, { className, key = label, state = "" } = {}) {
   const control = make("button", { type: "button", className, data: { key, state } }, label);
-  control.onclick = (event) => run(control, () => action(event), (error) => toast(error.message, "bad"));
+  control.onclick = (event) => run(control, () => action(event), (error) => showFailure(control, error));
   return control;
 }
 
@@ -66,7 +86,7 @@ export const checkbox = (label, properties, hint) => make("label", { className: 
 
 /** Shows an error at the field that it names, or else above the buttons. @param {HTMLFormElement} form @param {Error} error */
 function showError(form, error) {
-  const message = make("p", { className: "notice bad", role: "alert" }, error.message);
+  const message = alertOf(error);
   const control = error instanceof Problem && form.querySelector(`[name="${CSS.escape(error.field ?? "")}"]`);
   if (control instanceof HTMLElement) {
     control.closest("details")?.setAttribute("open", "");
@@ -76,7 +96,7 @@ function showError(form, error) {
   } else {
     form.lastElementChild?.before(message);
   }
-  message.scrollIntoView({ block: "nearest" });
+  message.scrollIntoView({ block: form.closest(".drawer") ? "center" : "nearest" });
 }
 
 /** @typedef {{ label: string, className?: string, action: (values: FormData) => Promise<void> }} Submit */
@@ -92,7 +112,7 @@ export function form(content, cancel, { label, className = "primary", action }) 
     made.querySelector("[role=alert]")?.remove();
     made.querySelector("[aria-invalid]")?.removeAttribute("aria-invalid");
     run(control, () => action(new FormData(made)),
-      (error) => (made.isConnected ? showError(made, error) : toast(error.message, "bad")));
+      (error) => (made.isConnected ? showError(made, error) : showFailure(control, error)));
   };
   return made;
 }
@@ -100,9 +120,10 @@ export function form(content, cancel, { label, className = "primary", action }) 
 /**
  * Opens a dialog. When it closes, it is removed together with any secret that it shows.
  * @param {string} title @param {Content} content
- * @param {{ submit?: Submit | false, closeLabel?: string, className?: string }} options
+ * @param {{ submit?: Submit | false, closeLabel?: string, className?: string, isNested?: boolean }} options a nested dialog
+ *   lies over the open one, to which it returns
  */
-export function openDialog(title, content, { submit, closeLabel = "Cancel", className }) {
+export function openDialog(title, content, { submit, closeLabel = "Cancel", className, isNested }) {
   const dialog = make("dialog", { className, "aria-label": title, data: { address: location.hash } });
   const close = make("button", { type: "button", onclick: () => dialog.close() }, closeLabel);
   fill(dialog, make("h2", { tabIndex: -1, autofocus: true }, title), submit
@@ -112,7 +133,7 @@ export function openDialog(title, content, { submit, closeLabel = "Cancel", clas
     dialog.remove();
     if (!document.activeElement?.closest("main, dialog")) document.querySelector("h1")?.focus(); // its button is gone
   };
-  document.querySelector("dialog")?.close();
+  if (!isNested) closeDialogs();
   document.body.append(dialog);
   dialog.showModal();
 }

@@ -70,6 +70,15 @@ const oauthFields = (it) => folded("OAuth2", it.oauth_token_url,
   field("Send the credentials", select("oauth_credentials",
     [["", "In the Authorization header"], ["body", "In the request body"]], it.oauth_credentials)));
 
+/** Says what a move to another server takes. @param {Partial<Endpoint>} it */
+function urlHint({ signature, header_names, oauth_token_url }) {
+  const hidden = [header_names?.length && "the headers", oauth_token_url && "the client secret"].filter(Boolean);
+  return [
+    signature === "secret" && "Requests carry your secret. If you change the host or the port, you get a new secret, and the old one ends at once.",
+    hidden.length > 0 && `For another host or port, enter ${hidden.join(" and ")} again.`,
+  ].filter(Boolean).join(" ");
+}
+
 /** @param {string} text lines such as "X-Api-Key: 123" */
 function parseHeaders(text) {
   const headers = new Map();
@@ -127,7 +136,12 @@ export async function editorView(session, id) {
   }
   /** @param {FormData} values */
   async function save(values) {
-    const saved = await request("PATCH", endpointPath(id), { ...changesOf(initial, values), ...sendsSecret && { allow_new_secret: true } });
+    const changes = changesOf(initial, values);
+    if (changes.remove_headers) { // a colleague may have removed one, or a try whose answer was lost
+      const { header_names } = await request("GET", endpointPath(id));
+      changes.remove_headers = values.getAll("remove_headers").filter((name) => header_names.includes(name));
+    }
+    const saved = await request("PATCH", endpointPath(id), { ...changes, ...sendsSecret && { allow_new_secret: true } });
     location.replace(`#${endpointPath(id)}`);
     if (saved.secret) showSecret(saved.secret, saved);
     else toast("Your changes were saved.");
@@ -139,7 +153,7 @@ export async function editorView(session, id) {
   const editor = form([
     !id && session.allow_pull && field("Delivery", kind, "A pull endpoint needs no public server."),
     ofWebhooks(field("Endpoint URL", input("url", endpoint.url, { type: "url", required: true, placeholder: "https://example.com/webhooks" }),
-      sendsSecret ? "Requests carry your secret. If you change the host or the port, you get a new secret, and the old one ends at once." : undefined)),
+      urlHint(endpoint))),
     field("Description", input("description", endpoint.description, { placeholder: "Optional" })),
     types,
     !(endpoint.has_fixed_body ?? session.has_fixed_body) && columnChoices(session, endpoint.include),

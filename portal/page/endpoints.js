@@ -5,7 +5,7 @@ import { attemptList, testResult } from "./attempts.js";
 import { chart } from "./chart.js";
 import { button } from "./controls.js";
 import { div, make, record, section, small, table } from "./dom.js";
-import { badge, chips, code, count, heading, link, minute, nameOf, notice, paragraph, time, wrapping } from "./parts.js";
+import { badge, chips, code, count, heading, link, minute, nameOf, notice, oldSecretEnd, paragraph, time, wrapping } from "./parts.js";
 import { firstSteps, showHowToPoll } from "./pull.js";
 import { replay, sendMissing } from "./replay.js";
 
@@ -131,7 +131,7 @@ export async function endpointView(session, id, query) {
     make("div", { role: "status" }, test, advice(endpoint)),
     make("section", { className: "overview" }, figures(endpoint), activity),
     isPull && !endpoint.last_success_at && firstSteps(endpoint),
-    div("columns", attempts, section(null, div("side", make("h2", {}, "Settings"), settings(endpoint), div("actions",
+    div("columns", attempts, section(null, div("side", make("h2", {}, "Settings"), settings(endpoint), oldSecretEnd(endpoint), div("actions",
       isPull && endpoint.last_success_at && button("How to poll", () => showHowToPoll(endpoint)),
       mayManage && button(isPull ? "Rotate key" : "Rotate secret", () => rotateSecret(endpoint)),
       mayManage && button("Remove", () => remove(endpoint), { className: "danger", key: `remove ${id} ${endpoint.url}` }))))),

@@ -1,10 +1,10 @@
 // A customer's events: the log across its endpoints, and one event with what has become of it at each.
 import { endpointPath, request } from "./api.js";
-import { fate, openAttempt, sendAgain } from "./attempts.js";
+import { answerOf, fate, openAttempt, repeatNote, sendAgain } from "./attempts.js";
 import { button, openDialog } from "./controls.js";
 import { div, make, record, section, small, table } from "./dom.js";
 import { badge, code, heading, jsonSnippet, link, nameOf, time, wrapping } from "./parts.js";
-import { eventFilterBar, findPage, pager } from "./search.js";
+import { eventFilterBar, findPage, nothingFound, pager } from "./search.js";
 
 /** @import { Delivery, DeliveryDetails, LoggedEvent, View } from "./types.js" */
 
@@ -16,30 +16,59 @@ const BADGES = {
   cancelled: ["plain", "Cancelled"],
 };
 
-/** @param {Delivery} delivery */
-const summary = ({ endpoint_id, state, url, wait }) =>
-  div("delivery", badge(...BADGES[state]), div("", wrapping(nameOf(url, endpoint_id)), wait && small(fate(state, wait))));
+const ANSWERS_SHOWN = 5; // each takes a request
 
-/** @param {DeliveryDetails} delivery @param {boolean} mayManage */
-function details({ endpoint_id, url, state, wait, body, body_note, attempts }, mayManage) {
-  const path = endpointPath(endpoint_id), [last] = attempts;
+/** A test is tried once, so it was not given up. @param {Delivery} delivery @param {string} type */
+const status = ({ state, kind }, type) =>
+  (state === "failed" && type === "rowbell.test" && kind === "webhook" ? badge("bad", "Failed") : badge(...BADGES[state]));
+
+/** @param {Delivery} delivery */
+const destination = ({ endpoint_id, kind, url }) =>
+  wrapping(kind === "pull" || url ? nameOf(url, endpoint_id) : `Endpoint ${endpoint_id.slice(0, 9)}`);
+
+/** What a badge does not say. @param {Delivery} delivery */
+const note = ({ state, repeat, wait, removed }) =>
+  (removed ? "The endpoint was removed." : repeatNote(repeat, wait) ?? (wait && fate(state, wait)));
+
+/** @param {Delivery} delivery @param {string} type */
+const summary = (delivery, type) => div("delivery", status(delivery, type), div("", destination(delivery), small(note(delivery))));
+
+/** Lower for what needs attention sooner. @param {DeliveryDetails} delivery */
+const rank = ({ removed, state, attempts: [last] }) => (removed ? 3 : last && !last.succeeded ? 0 : state !== "delivered" ? 1 : 2);
+
+/** Returns the answer to the last attempt, if that has failed. @param {DeliveryDetails} delivery */
+async function lastAnswer(delivery) {
+  const [last] = delivery.attempts;
+  if (rank(delivery) > 0 || last.status === null) return null;
+  return answerOf(await request("GET", `${endpointPath(delivery.endpoint_id)}/attempts/${last.id}`));
+}
+
+/**
+ * @param {DeliveryDetails} delivery
+ * @param {{ type: string, mayManage: boolean, answer: ?HTMLElement, isAlone: boolean }} view
+ */
+function details(delivery, { type, mayManage, answer, isAlone }) {
+  const { endpoint_id, url, state, removed, body, body_note, attempts } = delivery, path = endpointPath(endpoint_id);
+  const [newest, ...older] = attempts.map((it) => div("tried", time(it.started_at), removed ? make("span", {}, it.message)
+    : button(it.message, () => openAttempt(`${path}/attempts/${it.id}`, mayManage), { className: "inline", key: it.id })));
   return div("field delivered",
-    div("delivery", badge(...BADGES[state]), link(path, wrapping(nameOf(url, endpoint_id)), { "aria-label": url })),
-    state !== "delivered" && small(fate(state, wait)),
-    attempts.map((it) => div("tried", time(it.started_at),
-      button(it.message, () => openAttempt(`${path}/attempts/${it.id}`, mayManage), { className: "inline", key: it.id }))),
-    mayManage && last && state !== "cancelled" && div("", button(state === "delivered" ? "Send again" : "Retry",
-      () => sendAgain(`${path}/attempts/${last.id}`, state === "delivered"))),
-    body && jsonSnippet(body), body_note && small(body_note));
+    div("delivery", status(delivery, type), removed ? div("", destination(delivery)) : link(path, destination(delivery), { "aria-label": url ?? undefined })),
+    small(note(delivery) ?? (state !== "delivered" && fate(state, null))),
+    newest, answer, older,
+    mayManage && newest && !removed && state !== "cancelled" && div("", button(state === "delivered" ? "Send again" : "Retry",
+      () => sendAgain(`${path}/attempts/${attempts[0].id}`, state === "delivered"))),
+    body && make("details", { open: isAlone }, make("summary", {}, "Body"), jsonSnippet(body)), !removed && small(body_note));
 }
 
 /** @param {string} id @param {boolean} mayManage */
 async function openEvent(id, mayManage) {
   /** @type {LoggedEvent<DeliveryDetails>} */
   const { type, subject, timestamp, deliveries } = await request("GET", `/events/${id}`);
+  deliveries.sort((a, b) => rank(a) - rank(b));
+  const answers = await Promise.all(deliveries.slice(0, ANSWERS_SHOWN).map(lastAnswer));
   openDialog(type, [
     record([["Event ID", code(id)], ["Subject", subject], ["Time", time(timestamp)]]),
-    deliveries.map((it) => details(it, mayManage)),
+    deliveries.map((it, i) => details(it, { type, mayManage, answer: answers[i], isAlone: deliveries.length === 1 })),
   ], { className: "drawer", closeLabel: "Close" });
 }
 
@@ -47,14 +76,15 @@ async function openEvent(id, mayManage) {
 export async function eventsView(session, _, query) {
   /** @type {import("./search.js").Page<LoggedEvent<Delivery>>} */
   const page = await findPage(session, "/events", FILTERS, query);
-  const empty = FILTERS.some((name) => query[name]) ? "No events match. Only those that were meant for one of your endpoints are listed."
-    : "No event has been meant for your endpoints yet.";
+  const empty = [nothingFound("events", query, query.search) || "There are no events.",
+    small("This list has the events that were meant for your endpoints, for as long as we keep them.",
+      query.search && " A search does not look into their bodies.")];
   return [
     heading("Events", "What we have sent to your endpoints, and what is still to be sent."),
     section(null, eventFilterBar(query), table("events", page.data, [
       ["Event", (it) => [button(it.type, () => openEvent(it.id, session.rights === "manage"), { className: "opener", key: it.id }),
         small(it.subject)], "name"],
-      ["Endpoints", (it) => make("div", {}, it.deliveries.map(summary))],
+      ["Endpoints", (it) => make("div", {}, it.deliveries.map((delivery) => summary(delivery, it.type)))],
       ["Time", (it) => time(it.timestamp), "when"],
     ], page.emptiness ?? empty), pager(page, query)),
   ];

@@ -48,6 +48,10 @@ export const heading = (title, subtitle, ...buttons) =>
 export const time = (iso) => iso && make("time", { dateTime: iso, title: iso },
   new Date(iso).toLocaleString([], { month: "short", day: "numeric", hour: "numeric", minute: "2-digit", second: "2-digit" }));
 
+/** Says until when a replaced secret or key works. @param {import("./types.js").Endpoint} endpoint */
+export const oldSecretEnd = ({ kind, old_secret_ends_at: end }) =>
+  end && paragraph(`The old ${kind === "pull" ? "key" : "secret"} works until `, time(end), ".");
+
 const MINUTES = new Intl.DateTimeFormat([], { month: "short", day: "numeric", hour: "numeric", minute: "2-digit" });
 
 /** A time that is not known to the second. @param {string} iso */

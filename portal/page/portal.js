@@ -2,6 +2,7 @@
 import { Problem, abortRequests, isAborted, request, setToken } from "./api.js";
 import { loadBrand } from "./brand.js";
 import { catalogView } from "./catalog.js";
+import { closeDialogs } from "./controls.js";
 import { div, element, fill, make } from "./dom.js";
 import { draftPath, hasDraft, keepDraft, restoreDraft } from "./draft.js";
 import { editorView } from "./editor.js";
@@ -26,6 +27,9 @@ const ROUTES = [
 // Refreshes are quick after an action, whose result is about to appear, and then slow down.
 const FIRST_REFRESH_MS = 500;
 const LAST_REFRESH_MS = 10_000;
+
+/** The statuses of an address that no refresh will open. @type {Set<number | undefined>} */
+const LASTING = new Set([400, 403, 404, 422]);
 
 const brand = loadBrand();
 
@@ -89,6 +93,15 @@ function refreshAfter(delayMs) {
   }, delayMs);
 }
 
+/** @param {string} encoded a part of the address */
+function idOf(encoded) {
+  try {
+    return decodeURIComponent(encoded);
+  } catch {
+    throw new Problem("There is no such endpoint.", { status: 404 });
+  }
+}
+
 /** Shows the view of the address. A load that a later one has overtaken shows nothing. */
 async function load(refreshMs = FIRST_REFRESH_MS) {
   if (!hasToken) return;
@@ -105,7 +118,7 @@ async function load(refreshMs = FIRST_REFRESH_MS) {
     const unfinished = draftPath(session.customer_id);
     if (unfinished && unfinished !== path) return location.replace(`#${unfinished}`);
     showHeader(session, path);
-    const id = decodeURIComponent(pattern.exec(path)?.[1] ?? "");
+    const id = idOf(pattern.exec(path)?.[1] ?? "");
     const content = await view(session, id, Object.fromEntries(new URLSearchParams(query)));
     if (thisLoad !== latestLoad) return;
     showView(path, content);
@@ -113,7 +126,7 @@ async function load(refreshMs = FIRST_REFRESH_MS) {
   } catch (error) {
     if (thisLoad !== latestLoad) return;
     const { message, status } = /** @type {Problem} */ (error);
-    if (status === 403 || status === 404) return showView(path, div("welcome", heading("Not available", message)));
+    if (LASTING.has(status)) return showView(path, div("welcome", heading("Not available", message)));
     if (path !== shownPath) {
       fill(element("view"));
       shownPath = null;
@@ -180,8 +193,7 @@ function openRow({ target }) {
 /** @param {HashChangeEvent} event */
 async function followAddress({ oldURL, newURL }) {
   if (hasNewLink()) return openLink();
-  const dialog = document.querySelector("dialog");
-  if (dialog?.dataset.address !== location.hash) dialog?.close();
+  if (document.querySelector("dialog")?.dataset.address !== location.hash) closeDialogs();
   await load();
   const [before, after] = [oldURL, newURL].map((address) => /[?&]cursor=([^&]*)/.exec(address)?.[1]);
   if (before !== after) document.querySelector(".filters")?.scrollIntoView({ block: "nearest" });

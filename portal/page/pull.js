@@ -2,24 +2,35 @@
 import { endpointPath } from "./api.js";
 import { openDialog } from "./controls.js";
 import { div, make, snippet } from "./dom.js";
-import { code, notice, paragraph } from "./parts.js";
+import { code, notice, oldSecretEnd, paragraph } from "./parts.js";
 
 /** @import { Endpoint } from "./types.js" */
 
-/** A script that prints each event. If `handle` fails, it acknowledges nothing. @param {Endpoint} endpoint */
+/**
+ * A script that prints each event, and each change of a gap. If `handle` fails, it acknowledges nothing. It asks for the
+ * bodies as texts, because jq 1.6 rounds long numbers.
+ * @param {Endpoint} endpoint
+ */
 const loop = ({ id }) => `url=${new URL(`api/v1${endpointPath(id)}/receive`, location.href)}
-handle() { jq -c '.data[].body'; }
-ack='{}'
+handle() { jq -r '.data[].body'; }
+gap() { jq -r 'select(.expired + .failed_events > 0) | "Gap: \\(.expired) expired so far. "
+  + "Send missing can send \\(.expired_events) expired and \\(.failed_events) given up."'; }
+ack='{"body_as_text": true}' told=
 while true; do
   events=$(curl -fsS "$url" -H "Authorization: Bearer $KEY" -d "$ack") &&
     printf %s "$events" | handle &&
-    ack=$(printf %s "$events" | jq -c '{ack: [.data[].ack_id]}') || sleep 5
+    ack=$(printf %s "$events" | jq -c '{body_as_text: true, ack: [.data[].ack_id]}') ||
+    { sleep 5; continue; }
+  news=$(printf %s "$events" | gap)
+  [ -z "$news" ] || [ "$news" = "$told" ] || echo "$news" >&2
+  told=$news
 done`;
 
 /** @param {Endpoint} endpoint */
 const instructions = (endpoint) => [
-  paragraph("Each request acknowledges the events that you have handled, and waits up to 20 seconds for the next. ",
-    "An event that you do not acknowledge within a minute comes again. Put your key into ", code("KEY"), ", and run:"),
+  paragraph("Each request acknowledges the events that you have handled, and waits up to 10 seconds for the next. ",
+    "An event that you do not acknowledge within a minute comes again. ",
+    "Each answer also counts the events that have expired or were given up. Put your key into ", code("KEY"), ", and run:"),
   snippet(loop(endpoint)),
 ];
 
@@ -30,11 +41,11 @@ export const firstSteps = (endpoint) =>
 /** @param {Endpoint} endpoint */
 export const showHowToPoll = (endpoint) => openDialog("How to poll", instructions(endpoint), { className: "drawer", closeLabel: "Close" });
 
-/** @param {?string} key null if the API repeats an answer that was lost */
-export function showKey(key) {
+/** @param {?string} key null if the API repeats an answer that was lost @param {Endpoint} endpoint */
+export function showKey(key, endpoint) {
   openDialog("Your key", key
     ? [paragraph("Your program polls this endpoint with this key. It does not expire, and works for nothing else."),
-      snippet(key), notice("warn", "Copy it now. It is shown only once.")]
+      snippet(key), notice("warn", "Copy it now. It is shown only once."), oldSecretEnd(endpoint)]
     : notice("warn", "Your first try succeeded, but its answer with the key was lost. Rotate the key to get a new one."),
   { closeLabel: "Done" });
 }

@@ -1,5 +1,5 @@
 // Sends an endpoint's missing events, or those of a period. Both say how many before they send any.
-import { Problem, endpointPath, request } from "./api.js";
+import { Problem, endpointPath, forgetUnanswered, request } from "./api.js";
 import { checkbox, field, input, localTime, openDialog, toast } from "./controls.js";
 import { div } from "./dom.js";
 import { count, paragraph } from "./parts.js";
@@ -27,6 +27,7 @@ async function walk({ id }, range, progress) {
 
 /** @param {Endpoint} endpoint @param {Range} range @param {string} none what to say if there is nothing to send */
 async function countAndAsk(endpoint, range, none) {
+  forgetUnanswered(); // what is counted now must be sent now
   const counted = await walk(endpoint, { ...range, dry_run: true }, { queued: 0, erased: 0 });
   const skipped = counted.erased > 0 ? ` Erased events that cannot be sent: ${count(counted.erased)}.` : "";
   if (counted.queued === 0) return toast(none + skipped);
@@ -41,7 +42,8 @@ async function countAndAsk(endpoint, range, none) {
   }
   openDialog(`Send ${events(counted)}?`,
     paragraph(range.again ? "Your server gets those that it has accepted before as duplicates, with the same IDs."
-      : `They wait, were given up or have expired${range.since ? ", or were never sent to this endpoint" : ""}.`, skipped),
+      : `They wait, were given up or have expired${range.since ? ", or were never sent to this endpoint" : ""}.`,
+    endpoint.kind === "pull" && !range.since && " Those that your poller has not acknowledged yet come again.", skipped),
     { submit: { label: "Send", action } });
 }
 

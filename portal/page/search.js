@@ -66,6 +66,21 @@ export async function findPage(session, path, names, query) {
   }
 }
 
+/**
+ * Says what a list without rows was searched for, or returns "" if it has no filter.
+ * @param {string} rows their name @param {Record<string, string>} query @param {string} [words]
+ */
+export function nothingFound(rows, { failed, type, since, until, cursor }, words) {
+  const filters = [
+    words && `with “${words}” as the key, the subject, the type or the ID`,
+    type && `of the type ${type}`,
+    failed && (failed === "true" ? "that failed" : "that succeeded"),
+    (since || until) && `in this period: ${timeRange(since, until)}`,
+    cursor && "before those of the last page",
+  ].filter(Boolean);
+  return filters.length > 0 ? `We have no ${rows} ${filters.join(", ")}.` : "";
+}
+
 /** @param {Found} page @param {Record<string, string>} query */
 export const pager = (page, query) => div("pages actions",
   isUnfinished(page) && div("searching", make("progress", { "aria-label": "Searching" }),
@@ -114,7 +129,7 @@ const filterBar = (title, { type, since, until }, box, more) => div("filters",
 
 /** @param {Record<string, string>} query */
 export const eventFilterBar = (query) =>
-  filterBar("Newest first", query, findBox("Key, subject or ID", query.search, (text) => ({ search: text })));
+  filterBar("Newest first", query, findBox("Key, subject, type or ID", query.search, (text) => ({ search: text })));
 
 /** @param {Record<string, string>} query */
 export const attemptFilterBar = (query) => filterBar("Attempts", query,

@@ -65,6 +65,7 @@ export interface Endpoint {
   expire_after_seconds: number | null;
   has_fixed_body: boolean;
   secrets_overlap: boolean;
+  old_secret_ends_at: string | null;
   signature: "standard" | "timestamp" | "body" | "secret";
   signature_header: string;
 }
@@ -81,6 +82,7 @@ export interface Attempt {
   status: number | null;
   message: string;
   delivery: "delivered" | "sending" | "waiting" | "held" | "failed" | "cancelled" | "expired";
+  repeat: Delivery["repeat"];
   wait: Wait | null;
 }
 
@@ -91,6 +93,9 @@ export interface Wait {
 
 export interface Delivery {
   endpoint_id: string;
+  kind: Endpoint["kind"];
+  removed: boolean;
+  repeat: "waiting" | "failed" | "expired" | "cancelled" | null;
   url: string | null;
   state: "delivered" | "waiting" | "failed" | "expired" | "cancelled";
   wait: Wait | null;

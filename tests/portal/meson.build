@@ -12,8 +12,10 @@ short_scripts += [
 ]
 
 test_scripts += {
+  'portal/editing.test.mjs': {'level': 'browser', 'needs': ['browser']},
   'portal/generated_client.test.mjs': {'suites': ['generated_client', 'named'], 'needs': ['openapi_generator']},
   'portal/guide.test.mjs': {'suites': ['docs']},
+  'portal/log_page.test.mjs': {'level': 'browser', 'needs': ['browser']},
   'portal/page.test.mjs': {'level': 'browser', 'needs': ['browser']},
   'portal/portal_proxy.test.mjs': {'needs': ['browser']},
   'portal/recovery.test.mjs': {'needs': ['browser']},

@@ -172,7 +172,7 @@ test('attempts are counted, paged and found, and a failure tells of its next try
     await page.keyboard.press('Enter');
     await page.locator('#attempts').getByText(result, { exact: true }).waitFor();
   }
-  await find(`batch_${'0'.repeat(32)}`, 'No attempts match.');
+  await find(`batch_${'0'.repeat(32)}`, `We have no attempts with “batch_${'0'.repeat(32)}” as the key, the subject, the type or the ID.`);
   await find(` ${first.id} `, first.subject);
   await hasRows(1);
 
@@ -184,11 +184,11 @@ test('attempts are counted, paged and found, and a failure tells of its next try
   await click('Filter');
   await page.getByLabel('Event type').selectOption('orders.update');
   await confirm('Apply');
-  await sees('No attempts match.');
+  await sees('the type or the ID, of the type orders.update.');
   await click('Remove the filter orders.update');
   await hasRows(1);
   await page.locator('.step').first().click(); // a day ago
-  await sees('No attempts match.');
+  await sees('the type or the ID, in this period:');
 });
 
 test('an ended link leads back to the application, and the same customer gets back what was typed', LONG, async () => {

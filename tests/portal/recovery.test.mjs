@@ -136,7 +136,7 @@ test('a late answer of the former URL does not hold up the new one', LONG, async
 test('the events of a paused endpoint are found, and say why they wait', LONG, async () => {
   const customer = await outage('paused', 3, { state: 'paused' });
   await logShows('paused', 'Waiting', 3, 'It waits until the endpoint is resumed.');
-  const subject = await page.locator('#events .name small').first().textContent(), box = page.getByLabel('Key, subject or ID');
+  const subject = await page.locator('#events .name small').first().textContent(), box = page.getByLabel('Key, subject, type or ID');
   await box.fill(subject.replace('orders/', 'Order '));
   await box.press('Enter');
   await page.locator('#events tbody tr').nth(1).waitFor({ state: 'detached' });
@@ -198,7 +198,7 @@ test('a wrong and an expired certificate are named, and a good one gets the even
   await logShows('secure', 'Waiting', 2, 'Next try');
   await mend(customer, good);
   await logShows('secure', 'Delivered', 2);
-  for (const [result, url] of [['Succeeded', good], ['another host name', 'URL may have changed since']]) {
+  for (const [result, url] of [['Succeeded', good], ['another host name', wrong]]) {
     await customer.open();
     await page.locator('#attempts tr', { hasText: result }).first().click();
     await page.getByRole('dialog').getByText(url).waitFor();
@@ -212,18 +212,29 @@ test('a customer adds a pull endpoint, and the loop on its page gets the events'
   await page.getByLabel('Delivery').selectOption('pull');
   assert.equal(await page.getByLabel('Endpoint URL').isVisible(), false);
   await page.getByLabel('orders.create').check();
+  await page.getByLabel('total', { exact: true }).check();
   await click('Add endpoint');
   const key = await page.getByRole('dialog').locator('pre').textContent();
   await click('Done');
   await sees('Never');
   const script = await page.locator('pre', { hasText: 'while true' }).textContent();
-  await order('polls', 3);
+  await order('polls', 1);
+  await logShows('polls', 'Waiting', 1);
+  await sql(`select rowbell.expire_seqs(s, array(select event_seq from rowbell.jobs where subscription_id = s.id), now())
+               from rowbell.subscriptions s where customer = 'polls';
+             insert into rowbell.expiries select id, now(), 0, 1, 0, now() from rowbell.subscriptions where customer = 'polls';
+             insert into orders (tenant, total) select 'polls', 12345678901234567890.10 from generate_series(1, 3)`);
   await logShows('polls', 'Waiting', 3, 'It waits for your next poll.');
-  const loop = spawn('sh', ['-c', script], { env: { PATH: process.env.PATH, KEY: key }, detached: true, stdio: ['ignore', 'pipe', 'inherit'] });
+  const loop = spawn('sh', ['-c', script], { env: { PATH: process.env.PATH, KEY: key }, detached: true, stdio: ['ignore', 'pipe', 'pipe'] });
+  const printed = [], warned = [];
+  createInterface({ input: loop.stderr }).on('line', line => warned.push(line));
+  createInterface({ input: loop.stdout }).on('line', line => printed.push(line));
   t.after(() => process.kill(-loop.pid, 'SIGKILL'));
   createInterface({ input: loop.stdout }).on('line', line => accepted.push({ path: '/polls', subject: JSON.parse(line).subject }));
   await order('polls', 2);
   await logShows('polls', 'Delivered', 5);
+  assert.equal(printed.filter(line => /"total": ?12345678901234567890\.10\b/.test(line)).length, 3);
+  assert.deepEqual(warned, ['Gap: 1 expired so far. Send missing can send 1 expired and 0 given up.']);
   await click('Endpoints');
   await page.locator('#endpoints .opener').click();
   await page.locator('.figures div', { hasText: 'Last poll' }).locator('time').waitFor();
@@ -233,4 +244,7 @@ test('a customer adds a pull endpoint, and the loop on its page gets the events'
   await click('Rotate key');
   await click('Rotate');
   await sees('rbk_');
+  await page.getByRole('dialog').getByText(/The old key works until .*\d:\d\d/).waitFor();
+  await click('Done');
+  await page.locator('.side').getByText('The old key works until').waitFor();
 });
