@@ -91,7 +91,8 @@ dispatcher_sql = custom_target('dispatcher-sql',
   depend_files: files('store/sql/job_claim_found.sql', 'store/sql/job_claim_ready.sql', 'store/sql/job_claim_types.sql',
                       'store/sql/job_claim_sizes.sql', 'store/sql/job_claim_values.sql',
                       'store/sql/job_claim_asked.sql', 'store/sql/job_claim_event.sql', 'store/sql/job_claim_reads.sql',
-                      'store/sql/job_claim_start.sql', 'store/sql/job_claim_small.sql', 'store/sql/job_finish_health.sql'),
+                      'store/sql/job_claim_start.sql', 'store/sql/job_claim_small.sql', 'store/sql/job_finish_health.sql',
+                      'store/sql/url_key.sql'),
   output: ['sql.c', 'sql.h'], command: [embed, 'statements', '@OUTPUT@', '@INPUT@'])
 
 dispatcher_library = static_library('dispatcher',

@@ -108,3 +108,4 @@ create table rowbell.removed_jobs (
   primary key (subscription_id, event_seq)
 );
 create index removed_jobs_event on rowbell.removed_jobs ((event_seq + 0));
+alter table rowbell.subscription_state add column resumed_at timestamptz;

@@ -312,6 +312,22 @@ static void end_batch(struct lane *lane, struct job *first, struct attempt_outco
     }
 }
 
+// A request has failed at a URL that was replaced meanwhile. Its jobs go to the new URL at once. If the lane does not
+// know of the change yet, job_finish.sql decides the same.
+static void end_at_former_url(struct lane *lane, struct job *first, struct attempt_outcome outcome) {
+    if (outcome.verdict != VERDICT_ABORTED || job_next_in_batch(first)) { // a receiver may still cancel its own job
+        outcome.verdict = VERDICT_RETRY;
+    }
+    outcome.after_ms = 0;
+    outcome.disable_subscription = outcome.pause_endpoint = false;
+    end_span(lane, first, &outcome, false);
+    for (struct job *job = first, *next; job; job = next) {
+        next = job_next_in_batch(job);
+        job->repeats = true;
+        end_job(lane, job, &outcome);
+    }
+}
+
 void attempt_end_quarantine(struct lane *lane) {
     struct quarantine *quarantine = &lane->quarantine;
     if (quarantine->state == QUARANTINE_SENDING && lane_slots_awaited(lane) == 0) {
@@ -330,16 +346,16 @@ void attempt_end(struct lane *lane, struct job *job, const struct attempt_outcom
         job_move(&lane->jobs, job, JOB_ENDED, lane->now_ms);
         return;
     }
-    if (is_result(outcome)) {
+    bool of_former_url = job->version->url_key != job->queue->version->url_key;
+    if (is_result(outcome) && !of_former_url) {
         queue_learn(job->queue, outcome, lane->now_ms, random_next(lane->options.random));
-    }
-    if (outcome->is_declined && job->end.attempt == 1) {
-        health_declined(&job->queue->health);
     }
     if (outcome->verdict == VERDICT_DELIVERED) {
         batcher_delivered(&job->queue->batcher, job->batch_epoch);
     }
-    if (job_next_in_batch(job)) {
+    if (of_former_url && outcome->verdict != VERDICT_DELIVERED) {
+        end_at_former_url(lane, job, *outcome);
+    } else if (job_next_in_batch(job)) {
         end_batch(lane, job, *outcome);
     } else {
         end_span(lane, job, outcome, false);

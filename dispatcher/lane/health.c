@@ -14,10 +14,6 @@ int health_concurrency(const struct health *health) {
     return health->state == HEALTH_WELL ? (int)health->concurrency : 1;
 }
 
-bool health_accepts_nothing(const struct health *health) {
-    return health->declined == HEALTH_DECLINED;
-}
-
 int health_allows(const struct health *health, uint64_t now_ms) {
     return health->state == HEALTH_WELL ? ramp_allows(&health->ramp, now_ms) : now_ms >= health->probe_ms;
 }
@@ -42,10 +38,6 @@ void health_split(struct health *health) {
     health->was_split = health->state == HEALTH_WELL;
 }
 
-void health_declined(struct health *health) {
-    health->declined = MIN(health->declined + 1, HEALTH_DECLINED);
-}
-
 bool health_may_blame_event(const struct attempt_outcome *outcome) {
     const char *code = outcome->code ? outcome->code : "";
     bool broke_off = strcmp(code, CODE_CONNECTION_CLOSED) == 0 || strcmp(code, CODE_INVALID_ANSWER) == 0;
@@ -59,7 +51,7 @@ static bool is_overload(const struct attempt_outcome *outcome) {
            outcome->status == 503;
 }
 
-static void on_delivered(struct health *health, int in_flight) {
+static void on_answered(struct health *health, int in_flight) {
     if (in_flight * 2 < (int)health->concurrency) {
         return; // the concurrency is not the limit
     }
@@ -98,9 +90,8 @@ void health_learn(struct health *health, const struct attempt_outcome *outcome, 
         on_fault(health, outcome, now_ms, unit);
         return;
     }
-    if (outcome->verdict == VERDICT_DELIVERED) {
-        health->declined = 0;
-    } else if (!outcome->is_declined && outcome->class != CLASS_HTTP_4XX && outcome->class != CLASS_ABORTED) {
+    bool is_delivered = outcome->verdict == VERDICT_DELIVERED;
+    if (!is_delivered && !outcome->is_declined && outcome->class != CLASS_HTTP_4XX && outcome->class != CLASS_ABORTED) {
         return; // no request reached the receiver
     }
     health->faults = 0;
@@ -110,9 +101,11 @@ void health_learn(struct health *health, const struct attempt_outcome *outcome, 
         health->state = HEALTH_WELL;
         health->concurrency = 1;
         ramp_begin(&health->ramp, now_ms);
-    } else if (outcome->verdict == VERDICT_DELIVERED) {
-        health->excuses = health->was_split ? HEALTH_EXCUSES : health->excuses;
-        health->was_split = false;
-        on_delivered(health, in_flight);
+    } else {
+        if (is_delivered && health->was_split) {
+            health->excuses = HEALTH_EXCUSES;
+            health->was_split = false;
+        }
+        on_answered(health, in_flight);
     }
 }

@@ -3,13 +3,12 @@
 //   WELL --5 faults in a row--> FAILING <--> PROBING --an answer that is no fault--> WELL, with a slow start
 //
 // WELL: the concurrency starts at max_in_flight. Overload halves it. It grows by one each time that so many were
-// delivered, up to max_in_flight. headroom.h decides on more.
+// answered without a fault, up to max_in_flight. headroom.h decides on more.
 // FAILING: one probe at a time, 500 ms apart at first; the wait doubles up to 30 s.
 // Slow start: a concurrency of one, and a ramp (rate_limit.h) that spreads the backlog over ten seconds.
 //
-// A declined event (3xx, 4xx) is no fault, or a few bad events would keep the good ones behind probes. After
-// HEALTH_DECLINED first attempts without a delivery, the receiver gets one request at a time, until it accepts one.
-// Retries do not count: those of bad events come due together.
+// A declined event (3xx, 4xx) is no fault, or a few bad events would keep the good ones behind probes. No number
+// of them slows the receiver: they may all be of one type, and the events of other types wait behind them.
 //
 // A search for the bad events of a batch causes faults too. So a delivery that follows a split, and thereby shows that
 // the receiver is up, excuses the next HEALTH_EXCUSES faults that an event may have caused.
@@ -22,7 +21,6 @@ constexpr int HEALTH_FAULTS = 5;
 constexpr int HEALTH_EXCUSES = 32;
 constexpr int HEALTH_PROBE_FIRST_MS = 500;
 constexpr int HEALTH_PROBE_MOST_MS = 30000;
-constexpr int HEALTH_DECLINED = 100;
 
 struct health {
     enum { HEALTH_WELL, HEALTH_FAILING, HEALTH_PROBING } state;
@@ -31,7 +29,6 @@ struct health {
     double concurrency;
     uint64_t shrink_ms; // the concurrency is not halved again before this: one overload hits all requests in flight
     int faults;         // in a row
-    int declined;       // first attempts since the last delivery, up to HEALTH_DECLINED
     bool was_split;     // a batch was, since the last delivery or outage
     int excuses;        // that are left
     uint64_t probe_ms, probe_wait_ms;
@@ -44,9 +41,7 @@ int health_allows(const struct health *health, uint64_t now_ms); // requests tha
 uint64_t health_next_ms(const struct health *health);            // when health_allows is above 0
 void health_sent(struct health *health, int count);
 void health_probe_now(struct health *health, uint64_t now_ms);
-void health_split(struct health *health);                 // a batch was split
-void health_declined(struct health *health);              // a first attempt was declined
-bool health_accepts_nothing(const struct health *health); // then it gets one request at a time
+void health_split(struct health *health); // a batch was split
 // True for a fault that one event of the request may have caused, as by an exception, a crash or an endless loop.
 bool health_may_blame_event(const struct attempt_outcome *outcome);
 // in_flight includes this attempt. unit is a random number, uniform in [0, 1).

@@ -169,6 +169,7 @@ void job_decide(struct job *job, const struct attempt_outcome *outcome, double u
     struct job_end *end = &job->end;
     end->fate = outcome->verdict == VERDICT_RETRY ? fate_of_failure(job, outcome, unit) : final_fates[outcome->verdict];
     end->of_customer = is_customers_trouble(job, outcome);
+    end->url_key = job->version->url_key;
     end->pause_ms = outcome->pause_endpoint ? outcome->after_ms : 0;
     end->subject = job->version->subscription.ordered ? job_order_key(job) : nullptr;
     keep_outcome(job, outcome);

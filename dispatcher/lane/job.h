@@ -54,7 +54,7 @@ struct job {
     uint64_t write_by_ms; // its end may wait until then
     bool shares_slot;     // set it before the job is CLAIMED
     bool was_split;       // it was the first of a batch that is given back after its request
-    bool repeats;         // its batch has failed; it comes again at once, and uses no retry
+    bool repeats;         // its batch or a former URL has failed; it comes again at once, and uses no retry
     unsigned batch_epoch; // of its claim (batcher.h)
     struct {
         char traceparent[56]; // empty if the request has no span

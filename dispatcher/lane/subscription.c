@@ -60,6 +60,7 @@ struct subscription_version *subscription_version_new(const struct sink *sink,
                                                   .source = memory_copy_text(change->source)};
     read_secrets(&version->subscription, change->secrets);
     version->row_version = memory_copy_text(change->version);
+    version->url_key = change->url_key;
     version->sink = sink;
     version->references = 1;
     version->max_in_flight = SUBSCRIPTION_MAX_IN_FLIGHT;

@@ -24,6 +24,7 @@ struct subscription_version {
     bool prepared;
     struct error fault; // why it is not prepared
     char *row_version;
+    int64_t url_key; // as in struct subscription_change
     const struct sink *sink;
     int references;
 };

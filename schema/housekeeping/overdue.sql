@@ -17,7 +17,8 @@ begin
        cross join lateral (select k.id from rowbell.subscriptions k
                             where k.id = h.subscription_id and k.kind in ('webhook', 'pull') and k.state = 'active'
                             limit 1) s
-       where h.last_failure_at - h.failing_since >= older_ms * interval '1 millisecond' loop
+       where h.failing_since is not null
+         and h.last_failure_at - greatest(h.failing_since, h.resumed_at) >= older_ms * interval '1 millisecond' loop
     events := rowbell.life_change(dead.id, 'long outage',
                                   jsonb_build_object('reason', 'no success since ' || dead.failing_since),
                                   jsonb_build_object('error', dead.last_error));
@@ -95,6 +96,8 @@ begin
                             where k.id = h.subscription_id and k.kind in ('webhook', 'pull') and k.state = 'active'
                             limit 1) s
        where h.failing_since < now() - interval '10 minutes'
+         -- After a resume, only new failures count.
+         and (h.resumed_at is null or h.resumed_at < least(h.last_failure_at, now() - interval '10 minutes'))
          -- A time far ahead means that the clock was set back.
          and (select not o.ended or o.announced_at between now() - interval '1 hour' and now() + interval '1 hour'
                 from rowbell.outages o where o.subscription_id = h.subscription_id) is not true loop

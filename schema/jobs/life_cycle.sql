@@ -20,7 +20,8 @@ begin atomic
     ('request',        '{healthy,failing}',                 'disabled', 'rowbell.subscription.disabled'),
     ('slow condition', '{healthy,failing,paused,disabled}', 'disabled', 'rowbell.subscription.disabled'),
     ('pause',          '{healthy,failing,disabled}',        'paused',   null),
-    ('resume',         '{failing,paused,disabled}',         'healthy',  null);
+    ('resume',         '{paused,disabled}',                 'healthy',  null),
+    ('early resume',   '{failing,paused,disabled}',         'failing',  null);
 end;
 
 -- Records an event about a subscription, with its name, customer and scope. Returns the number of events.

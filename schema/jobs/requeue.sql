@@ -41,6 +41,7 @@ end $$;
 -- If a job was poisoned by its condition, the condition is evaluated again, and the job is removed if the result is false or null.
 -- The same holds for an expired job, because its condition may have poisoned it before.
 -- While the condition is set aside, the job stays unchanged.
+-- If it selects waiting jobs without ids or times, it also ends the outage that holds back the ready jobs.
 -- Returns the number of requeued and removed jobs. dry_run only counts.
 create or replace function rowbell.requeue_jobs(subscription text default null, ids bigint[] default null,
                                                since timestamptz default null, until timestamptz default null,
@@ -82,6 +83,10 @@ begin
          and (ids is null or only_id is not null
               or s.id = any (array(select distinct w.subscription_id from rowbell.jobs_waiting w where w.event_seq = any (ids))))
        order by s.id loop
+    if 'waiting' = any (states) and num_nonnulls(ids, since, until) = 0 and dry_run is not true then
+      perform rowbell.waits_end(array[target.id], 0) from rowbell.subscription_state h
+        where h.subscription_id = target.id and (h.failing_since is not null or h.not_before > now());
+    end if;
     after_seq := 0;
     loop
       if ids is null then

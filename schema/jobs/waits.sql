@@ -36,9 +36,10 @@ begin atomic
 end;
 
 -- INTERNAL for dispatcher.
--- Ends the pause and the back-off of these endpoints, whose receivers may be repaired. Their retry schedules start
--- again, so a repair that does not help uses up no retry. It waits for no lock.
---   most     of the undelivered jobs that it looks at, from each end; those in between keep their schedule
+-- Ends the pause and the back-off of these subscriptions, whose receivers may be repaired. A requeue, a resume, a new
+-- URL and the portal all end an outage here. It waits for no lock.
+--   most     of an endpoint's undelivered jobs that it looks at, from each end. Their retry schedules start again, so
+--            a repair that does not help uses up no retry. Those in between keep their schedule
 --   is_late  there is no new repair: an attempt from before the last one has failed since
 create or replace function rowbell.waits_end(subscription_ids int[], most int, is_late boolean default false)
 returns void
@@ -51,7 +52,7 @@ declare
 begin
   for target in select s.* from (select distinct unnest(subscription_ids)) as given (id)
                  cross join lateral (select * from rowbell.subscriptions k where k.id = given.id limit 1) s
-                 where s.kind in ('webhook', 'pull') and s.state = 'active' order by s.id loop
+                 where s.kind not in ('worker', 'sse') and s.state = 'active' order by s.id loop
     select k.ctid as at, k.not_before into state from rowbell.subscription_state k
      where k.subscription_id = target.id for no key update skip locked;
     update rowbell.subscription_state h
@@ -71,7 +72,7 @@ begin
            (select k.ctid, k.state, k.last_class from rowbell.jobs_waiting k
              where k.subscription_id = any (array[target.id])
              order by k.subscription_id desc, k.event_seq desc limit most)) n
-          where n.state = 'waiting' and n.last_class is not null))
+          where n.state = 'waiting' and n.last_class is not null and target.kind in ('webhook', 'pull')))
          for update skip locked), by_hand => true) m;
     perform rowbell.jobs_wake(array[target.id], lowest) where lowest is not null;
     perform rowbell.jobs_announce_requeue(target.id);

@@ -92,8 +92,8 @@ begin
       raise warning 'rowbell: the file of % no longer has it, so the jobs of later changes stay held', changed.name
         using hint = 'Put its entry back, and apply the file.';
     end if;
-    -- Restarts the period after which a failing subscription is disabled.
-    update rowbell.subscription_state h set failing_since = null, not_before = null
+    -- Restarts the period after which a failing subscription is disabled. Only a success ends its outage.
+    update rowbell.subscription_state h set resumed_at = now(), not_before = null
      where h.subscription_id = changed.id and changed.kind <> 'worker';   -- a worker may have locked the row
     perform rowbell.waits_end(array[changed.id], 1000) where changed.state <> 'active';   -- the rest is held
     if changed.state <> 'active' and changed.settings ->> 'resume_rate' is not null then

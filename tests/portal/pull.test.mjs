@@ -284,7 +284,7 @@ test('one that is not polled is announced and disabled, and none is late before 
   assert.deepEqual(told, ['failing', 'disabled'].map(what => ({ type: `rowbell.subscription.${what}`, customer: 'silent', class: 'timeout' })));
   await silent.manage('PATCH', '', { state: 'active' });
   await sql('select rowbell.announce_outages()');
-  assert.equal((await health())[0], 'healthy');
+  assert.equal((await health())[0], 'failing', 'only a poll ends it');
 
   // After the resume its job is still held, and the next poll ends the failure.
   await sql(`update rowbell.subscription_state set repaired_at = now() - interval '3 hours', last_failure_at = null where ${of}`, [[silent.id]]);

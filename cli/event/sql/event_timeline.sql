@@ -23,7 +23,7 @@ origin as materialized (
        where s.id = (select o.subscription_id from rowbell.object_types o where o.type_id = e.type_id)
        limit 1) b on true),
 chosen as materialized (
-  select f.id, coalesce(s.name, '#' || f.id) as name,
+  select f.id, coalesce(s.name, '#' || f.id) as name, s.kind,
          case s.kind when 'worker' then 'until a worker fetched it' when 'pull' then 'until its customer polled'
                      else 'until a dispatcher took it' end as taken
     from (select f.id from event e cross join unnest(e.fanout) as f (id)

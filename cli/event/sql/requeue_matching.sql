@@ -1,9 +1,12 @@
 -- One step of `job requeue --matching`.
 -- Parameters: as in filter.sql
--- One row: how many, how many were erased, @jobs of job_waits.sql, cursor. Locks: the jobs, skipping locked ones.
+-- One row: how many, how many were erased, the subscriptions that were woken, @jobs of job_waits.sql, cursor.
+-- Locks: the jobs, skipping locked ones.
 \ir job_step.sql
+\ir outage_step.sql
 select (select sum(rowbell.requeue_jobs_as(s.name, s.seqs, null, null, f.dry_run, f.states, null, matching => true))
           from filter f, found_by_subscription s),
        (select count(*) from found j where j.last_class = 'erased') as erased,
-       (select jsonb_object_agg(s.name, s.seqs) from found_by_subscription s) as jobs, n.cursor
+       (select count(*) from filter f, outages o where f.after is null) as woken,
+       (select l.jobs from listed l) as jobs, n.cursor
   from next n;

@@ -11,4 +11,5 @@ select s.id, s.name, s.kind, s.state, s.ordered, s.settings::text, to_json(s.sec
             else hashtextextended(array[s.owner::text, s.customer, s.scope]::text, 0) end,
        -- As rowbell.is_operator, which a dispatcher may not call.
        s.kind = 'broker'
-         and has_function_privilege(to_regrole(quote_ident(s.owner))::oid, 'rowbell.administer()', 'execute') is true
+         and has_function_privilege(to_regrole(quote_ident(s.owner))::oid, 'rowbell.administer()', 'execute') is true,
+\ir url_key.sql
