@@ -5,6 +5,8 @@ import { make } from "./dom.js";
 import { plural, state, when } from "./format.js";
 import { filter } from "./list.js";
 
+const STREAM = "stream"; // the name of its subscription
+
 /**
  * Says why jobs that a command has selected are not sent now.
  * @param {{ waits?: { jobs: number, detail: string, wait_until: ?string }[] }} output
@@ -12,14 +14,19 @@ import { filter } from "./list.js";
 export const waitNotices = ({ waits = [] }) => waits.map((it) => make("p", { className: "notice warn" },
   `${plural(it.jobs, "job")} cannot be sent yet: ${it.detail}.`, it.wait_until && [" It ends ", when(it.wait_until), "."]));
 
+/** Describes the subscriptions whose outage a requeue ends. @param {{ woken?: number, dry_run?: boolean }} output */
+export const wokenNotice = ({ woken, dry_run }) => woken > 0 && make("p", {},
+  `${plural(woken, "failing subscription")} ${dry_run ? "would be" : woken === 1 ? "is" : "are"} tried again at once, with all ready jobs.`);
+
 // Describes commands that print a count under `key`. For a single ID, some print the row instead.
 const total = (noun, key) => (outputs) => [
   make("p", {}, `${plural(outputs.reduce((sum, output) => sum + (output[key] ?? 1), 0), noun)} ${key}.`),
+  outputs.map(wokenNotice),
   outputs.map(waitNotices),
 ];
 const counted = (noun, key) => ({
-  preview: (output) => [make("p", {}, `${plural(output[key], noun)} would be ${key}.`), waitNotices(output)],
-  wouldChange: (output) => output[key] > 0,
+  preview: (output) => [make("p", {}, `${plural(output[key], noun)} would be ${key}.`), wokenNotice(output), waitNotices(output)],
+  wouldChange: (output) => output[key] > 0 || output.woken > 0,
   result: total(noun, key),
 });
 
@@ -28,19 +35,33 @@ export const heldWarning = (now) => now !== "active" && `It is ${now}, so nothin
 
 const ids = (rows) => [...new Set(rows.map((row) => row.seq))].join(",");
 
-// `rows` have a subscription and a seq. The command runs once for each subscription.
-function onJobs(rows, action) {
-  const names = [...new Set(rows.map((row) => row.subscription))].filter(exists);
-  const calls = () => names.map((name) => ({ args: [name, ids(rows.filter((row) => row.subscription === name))] }));
-  return names.length > 0 && actionButton({ ...action, calls });
+/**
+ * Returns why the command would refuse to send a job, or a false value. One such job would fail the others.
+ * @param {{ wait?: ?string, last_class?: ?string, detail?: ?string }} row
+ */
+const unsendable = (row) =>
+  (row.last_class === "erased" ? "the event was erased" : ["order", "left"].includes(row.wait) && row.detail);
+
+// `rows` have a subscription and a seq. The command runs once for each subscription, and leaves out the jobs that it
+// would refuse. If it would refuse all, it runs and explains that itself.
+function onJobs(rows, action, refusal = () => false) {
+  const reasonOf = (row) => (row.subscription === STREAM ? "the stream handles its jobs itself"
+    : exists(row.subscription) ? refusal(row) : "the subscription was removed");
+  const fitting = rows.filter((row) => !reasonOf(row));
+  const taken = fitting.length > 0 ? fitting : rows.filter((row) => row.subscription !== STREAM && exists(row.subscription));
+  const leftOut = Map.groupBy(rows.filter((row) => !taken.includes(row)), reasonOf);
+  const warning = [...leftOut].map(([reason, some]) => `This leaves out ${plural(some.length, "job")}: ${reason}.`).join(" ");
+  const calls = () => [...Map.groupBy(taken, (row) => row.subscription)].map(([name, some]) => ({ args: [name, ids(some)] }));
+  return taken.length > 0 && actionButton({ ...action, warning, calls, independent: true });
 }
 
 export const sendNow = (rows) => onJobs(rows, {
   label: "Send now",
   says: "Each event is queued to be sent now, even if it was delivered before.",
   command: "job retry",
+  foresee: waitNotices,
   result: (outputs) => total("job", "queued")(outputs.map((it) => ({ ...it, queued: it.retried }))),
-});
+}, unsendable);
 
 export const cancelJobs = (rows) => onJobs(rows.filter((row) => !["delivered", "cancelled"].includes(row.state)), {
   label: "Cancel delivery",
@@ -116,5 +137,5 @@ export const resume = (name) => actionButton({
   command: "subscription resume",
   args: [name],
   fields: [{ name: "rate", label: "Held jobs per second", example: "no limit" }],
-  result: () => "It is active.",
+  result: () => "It is active. If its last attempt has failed, it counts as failing until one succeeds.",
 }, "main");

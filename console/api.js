@@ -64,3 +64,5 @@ export async function loadCommands(signal) {
 // These only decide which buttons are shown. The server checks every request.
 export const allowedCommands = () => commands.filter((row) => row.allowed);
 export const isAllowed = (command) => allowedCommands().some((row) => row.command === command);
+/** @param {string} command */
+export const hasDryRun = (command) => commands.some((row) => row.command === command && row.options.split(" ").includes("dry-run"));

@@ -196,8 +196,12 @@ function navigate() {
 
 element("skip").onclick = () => element("heading").focus();
 element("show-filters").onclick = ({ target }) => target.setAttribute("aria-expanded", target.ariaExpanded !== "true");
-element("live").onclick = () => {
-  paused = !paused;
+element("live").onclick = ({ target }) => {
+  paused = !paused && target.textContent !== "Paused"; // a selection holds updates too, and the button then says so
+  if (!paused) {
+    getSelection().removeAllRanges();
+    for (const box of document.querySelectorAll("#view :checked")) if (box.checked) box.click();
+  }
   refresh();
 };
 element("login").onsubmit = () => {

@@ -4,10 +4,12 @@
 //   command          the command, with fixed `args` and `options`
 //   fields, values   a form and its initial values; by default they become options
 //   calls(now, old)  optional: turns the present and initial values into { args, options } for each run of the command
+//   independent      optional: a call that fails does not stop the others
+//   foresee(output)  optional: warnings from a dry run of each call that has one; the user need not wait for them
 //   preview(output)  optional: describes a dry run, which must succeed before the real one
 //   wouldChange(output)  with preview: false if the real run would do nothing, which is then not offered
 //   result(outputs)  describes what was done
-import { isAllowed, run } from "./api.js";
+import { hasDryRun, isAllowed, run } from "./api.js";
 import { div, fill, make } from "./dom.js";
 import { fieldGrid, formValues } from "./form.js";
 import { commandLine } from "./shell.js";
@@ -20,6 +22,8 @@ export function actionButton(action, className) {
 }
 
 const notice = (tone, text) => make("p", { className: `notice ${tone}` }, text);
+
+const dryRun = (call) => run({ ...call, options: { ...call.options, "dry-run": true } });
 
 class ActionDialog {
   constructor(action) {
@@ -49,6 +53,13 @@ class ActionDialog {
     if (this.action.fields) return;
     this.close.focus();
     if (this.needsPreview) this.submit.click();
+    if (this.action.foresee) this.foresee();
+  }
+
+  // A dry run that fails is not reported, because the real one will say the same.
+  async foresee() {
+    const runs = await Promise.allSettled(this.calls.filter(({ command }) => hasDryRun(command)).map(dryRun));
+    if (this.hasRun === undefined) fill(this.result, runs.map(({ value }) => value && this.action.foresee(value.output)));
   }
 
   update() {
@@ -76,15 +87,14 @@ class ActionDialog {
   }
 
   async preview() {
-    const [call] = this.calls;
-    const { output } = await run({ ...call, options: { ...call.options, "dry-run": true } });
+    const { output } = await dryRun(this.calls[0]);
     fill(this.result, this.action.preview(output));
     this.needsPreview = false;
     this.submit.textContent = this.action.label;
     this.submit.hidden = !this.action.wouldChange(output);
   }
 
-  // Stops at the first failure. If nothing was done, the form stays so that it can be corrected.
+  // Stops at the first failure, unless the calls are independent. If nothing was done, the form stays so that it can be corrected.
   async runAll() {
     this.hasRun = true;
     const outputs = [];
@@ -93,7 +103,7 @@ class ActionDialog {
       const { exit, output, error } = await run(call).catch(({ message }) => ({ error: message }));
       if (output) outputs.push(output);
       if (error) notices.push(notice(exit === 0 ? "warn" : "bad", error));
-      if (exit !== 0 && call !== this.calls.at(-1)) {
+      if (exit !== 0 && !this.action.independent && call !== this.calls.at(-1)) {
         notices.push(notice("bad", "The remaining commands were not run."));
         break;
       }
@@ -101,7 +111,7 @@ class ActionDialog {
     const done = this.hasRun = outputs.length > 0;
     fill(this.result, done && div("", this.action.result(outputs)), notices);
     this.submit.hidden = this.fields.hidden = done;
-    if (done && notices.length > 0) this.warning?.remove(); // the command has printed its own
+    if (done && notices.length > 0 && !this.action.independent) this.warning?.remove(); // the command has printed its own
     if (!this.dialog.open && (notices.length > 0 || outputs[0].secret)) {
       document.body.append(this.dialog); // it was closed early, but the user must see this
       this.dialog.showModal();

@@ -1,5 +1,5 @@
 // The findings of `rowbell doctor`, worst first. Each remedy has a button that runs it, shows its view, or copies it.
-import { testSteps, waitNotices } from "./actions.js";
+import { testSteps, waitNotices, wokenNotice } from "./actions.js";
 import { address, link, subscriptionLink } from "./address.js";
 import { allowedCommands } from "./api.js";
 import { actionButton } from "./dialog.js";
@@ -10,7 +10,16 @@ import { parseWords } from "./shell.js";
 
 const SHOWN = 5;
 const viewOfCommand = { "job list": "jobs", "attempt list": "attempts", "attempt errors": "failures", "subscription show": "subscriptions",
-  "subscription list": "subscriptions", "backfill status": "subscriptions" };
+  "subscription list": "subscriptions", "backfill status": "subscriptions", "index status": "subscriptions",
+  "job show": "jobs", "event show": "events", "timer list": "timers", "schedule list": "timers", "table list": "tables" };
+
+/** The address of the view that shows what a call prints, if there is one. @param {any} call */
+function viewAddress(call) {
+  const view = viewOfCommand[call?.command];
+  if (!view) return null;
+  const { failing, ...filters } = call.options;
+  return address([view, ...call.args], { ...filters, show: failing && "failing" });
+}
 
 // The result of a change of many subscriptions.
 const mended = ({ changed: count, failed }) => [
@@ -23,27 +32,36 @@ const mended = ({ changed: count, failed }) => [
 function describe(output) {
   if (output.changed !== undefined) return mended(output);
   if (output.steps) return testSteps(output.steps);
-  return [make("p", {}, output.requeued === undefined ? "Done." : `${output.requeued} requeued.`), waitNotices(output)];
+  if (output.requeued === undefined) return make("p", {}, "Done.");
+  const count = (output.requeued > 0 || !output.woken) && make("p", {}, `${output.requeued} requeued.`);
+  return [count, wokenNotice(output), waitNotices(output)];
 }
 
 // Returns null if the remedy needs a shell, SQL or a command that this console may not run.
 function remedyButton({ commands, problem, subject, advice }) {
   const calls = commands?.map((words) => parseWords(words, allowedCommands()));
   if (!calls?.length || calls.includes(null)) return null;
-  const [{ command, args, options }] = calls;
-  const view = calls.length === 1 && viewOfCommand[command];
-  if (view) return make("a", { className: "button", href: address([view, ...args], options) }, "Show");
+  const [{ command, args }] = calls;
+  const href = calls.length === 1 && viewAddress(calls[0]);
+  if (href) return make("a", { className: "button", href }, "Show");
   return actionButton({
     label: "Run remedy",
     says: withCode(advice) ?? `${problem}: ${subject}`,
     command,
     args,
     calls: () => calls,
+    foresee: waitNotices,
     result: (outputs) => outputs.map(describe),
   });
 }
 
-const withCode = (text) => text?.split("`").map((part, i) => (i % 2 === 1 ? code(part) : part));
+/** A command that only shows something leads to its view. @param {string} line */
+function codeLink(line) {
+  const href = /^rowbell [^']+$/.test(line) && viewAddress(parseWords(line.split(" ").slice(1), allowedCommands()));
+  return href ? make("a", { href }, code(line)) : code(line);
+}
+
+const withCode = (text) => text?.split("`").map((part, i) => (i % 2 === 1 ? codeLink(part) : part));
 
 // Says where to find what `doctor --brief` has left out.
 function leftOut({ problem, subject_is_cut, detail_is_cut, omitted }) {

@@ -107,6 +107,7 @@ export const subscriptionDetail = {
     return { it, log, history, walks: it.kind === "index" && await read("index status", [name]) };
   },
   tools: ({ it }) => kindOf(it.kind).repairs && [
+    it.next_try_at && requeue("Try again now", "job", { subscription: it.name, state: "waiting" }),
     it.poisoned > 0 && requeue("Requeue poisoned", "job", { subscription: it.name }),
     it.kind === "webhook" && [sendTest(it.name), changeSubscription(it), rotateSecret(it.name)],
     it.kind === "broker" && [sendTest(it.name), changeSubscription(it)],

@@ -144,7 +144,7 @@ static const char *withhold_answer(struct attempt_outcome *outcome, const char *
         return "its answer is not kept, because it may quote row values: see the option keep_answers";
     }
     outcome->guarded_answer = outcome->status ? answer : nullptr;
-    return answer ? "its answer is kept apart, because it may quote row values: see rowbell job show" : "";
+    return answer ? "its answer is kept apart, because it may quote row values" : "";
 }
 
 static void on_answer(void *arg, const struct http_outcome *http) {
