@@ -37,7 +37,7 @@ var (
 // So its writes commit once, even if the job runs twice. If work returns an error or panics, the transaction rolls
 // back. If the handler's last transaction has failed, the attempt fails, whatever the handler returns.
 //
-// work must not commit or roll back, but it may use savepoints.
+// work must not commit or roll back, but it may use savepoints. While the database is down, Transaction waits for it.
 func (j *Job[T]) Transaction(ctx context.Context, work func(tx pgx.Tx) error) error {
 	t := j.task
 	if t == nil {
@@ -69,12 +69,13 @@ type task struct {
 	traceparent string
 	transact    func(context.Context, *task, func(pgx.Tx) error) error
 	cancel      context.CancelCauseFunc // of the handler's context
+	timeout     time.Duration
+	deadline    time.Time // zero without a timeout
 
 	// Only the loop uses these.
 	fetch        *round
 	fetchesAtEnd bool      // its end may unblock another job, or the worker may not hear of new ones
 	leaseEnd     time.Time // never later than in the database; zero if the lease is lost
-	deadline     time.Time // zero without a timeout
 	abandonAt    time.Time // set once its time or its lease is over
 
 	transacting    sync.Mutex // held during a transaction, and for good once the handler has ended
@@ -82,9 +83,51 @@ type task struct {
 
 	mu           sync.Mutex
 	abortedBy    error
-	completing   bool   // its transaction is locking the job, or has committed
-	needsRelease bool   // see schema/workers/worker_commit.sql
-	cut          func() // ends its open transaction
+	completing   bool      // its transaction is locking the job, or has committed
+	needsRelease bool      // see schema/workers/worker_commit.sql
+	cut          func()    // ends its open transaction
+	waitsSince   time.Time // zero unless its transaction waits for a connection
+}
+
+// start returns the handler's context.
+func (t *task) start(parent context.Context, timeout time.Duration) context.Context {
+	ctx, cancel := context.WithCancelCause(parent)
+	if t.cancel = cancel; timeout == 0 {
+		return ctx
+	}
+	t.timeout, t.deadline = timeout, time.Now().Add(timeout)
+	ctx, stopTimer := context.WithDeadlineCause(ctx, t.deadline, timeoutError(timeout))
+	t.cancel = func(cause error) {
+		cancel(cause)
+		stopTimer()
+	}
+	return ctx
+}
+
+// expire reports whether the time is over, and then aborts the task. The context ends by itself, so call this before
+// you trust a result: the handler may have left early.
+func (t *task) expire() bool {
+	if t.deadline.IsZero() || time.Now().Before(t.deadline) {
+		return false
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	switch {
+	case t.completing || t.abortedBy != nil:
+	case !t.waitsSince.IsZero() && t.deadline.Sub(t.waitsSince) > t.timeout/2:
+		t.abortedBy = errNoConnection
+	default:
+		t.abortedBy = timeoutError(t.timeout)
+	}
+	return true
+}
+
+// setWaiting notes since when the transaction waits for a connection, or with zero that it no longer does.
+func (t *task) setWaiting(since time.Time) {
+	t.expire()
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.waitsSince = since
 }
 
 func (t *task) isCompleting() bool {
@@ -136,6 +179,7 @@ func (t *task) workAndComplete(ctx context.Context, tx pgx.Tx, work func(pgx.Tx)
 		return doom
 	}
 
+	t.expire()
 	t.mu.Lock()
 	err = t.abortedBy // work may have left early
 	t.completing = err == nil

@@ -39,8 +39,10 @@ const (
 )
 
 var (
-	errStopping  = errors.New("rowbell: the worker is stopping")
-	errLeaseLost = errors.New("rowbell: the lease could not be extended")
+	errStopping     = errors.New("rowbell: the worker is stopping")
+	errLeaseLost    = errors.New("rowbell: the lease could not be extended")
+	errNoConnection = errors.New("rowbell: job.Transaction got no connection within timeout, so the job goes back " +
+		"to the queue. Unless the database is down, raise the pool's MaxConns or lower Concurrency")
 )
 
 type timeoutError time.Duration
@@ -238,11 +240,7 @@ func (l *loop) startHandlers(now time.Time) {
 			l.release(t)
 			continue
 		}
-		if l.options.Timeout > 0 {
-			t.deadline = now.Add(l.options.Timeout)
-		}
-		var ctx context.Context
-		ctx, t.cancel = context.WithCancelCause(l.values)
+		ctx := t.start(l.values, l.options.Timeout)
 		l.running[t] = true
 		go l.perform(ctx, t, func(failed *failure) {
 			t.cancel(nil)
@@ -271,6 +269,9 @@ func (l *loop) endHandler(t *task, failed *failure) {
 	if t.isCompleting() {
 		failed = nil // the job has committed
 	}
+	if reason := t.aborted(); reason != nil && reason != errStopping && t.abandonAt.IsZero() {
+		l.report("handler aborted", reason, t) // it has ended before enforceLimits saw its deadline
+	}
 	l.endAttempt(t, failed)
 }
 
@@ -283,6 +284,8 @@ func (l *loop) endAttempt(t *task, failed *failure) {
 	case abortedBy == errLeaseLost: // the next fetch logs the attempt as lost
 	case failed != nil && failed.cause == errBypassed:
 		l.results.failed = append(l.results.failed, failed)
+	case abortedBy == errNoConnection:
+		l.results.released = append(l.results.released, t.token)
 	case abortedBy == errStopping:
 		l.results.released = append(l.results.released, t.token)
 	case abortedBy != nil:
@@ -342,9 +345,8 @@ func (l *loop) leasesToExtend(now time.Time) (tasks []*task) {
 
 func (l *loop) enforceLimits(now time.Time) {
 	timeout := timeoutError(l.options.Timeout)
-	abort := func(t *task, reason error) {
+	abandonSoon := func(t *task, reason error) {
 		t.abandonAt = now.Add(abandonWait)
-		t.abort(reason)
 		l.report("handler aborted", reason, t)
 	}
 	for t := range l.running {
@@ -355,11 +357,12 @@ func (l *loop) enforceLimits(now time.Time) {
 				l.abandoned[t] = true
 				l.endAttempt(t, failureOf(t.token, timeout)) // the database ignores a failure after a commit
 			}
-		case t.aborted() != nil: // by a stop
-		case !t.deadline.IsZero() && now.After(t.deadline):
-			abort(t, timeout)
+		case t.aborted() == errStopping:
+		case t.expire():
+			abandonSoon(t, cmp.Or[error](t.aborted(), timeout))
 		case l.leaseIsOver(t, now) && !t.isCompleting():
-			abort(t, errLeaseLost)
+			t.abort(errLeaseLost)
+			abandonSoon(t, errLeaseLost)
 		}
 	}
 	l.extendWanted = len(l.leasesToExtend(now)) > 0
@@ -496,7 +499,9 @@ func (l *loop) takeBatch(r *round, leaseEnd time.Time) {
 	if r.hasMore {
 		l.fetchAt = time.Time{}
 	}
-	transact := inPool(l.pool, beginWithLimits(l.server, l.options.Timeout))
+	transact := inPool(l.pool, beginWithLimits(l.server, l.options.Timeout), func(t *task, err error) {
+		l.report("transaction waits for the database", err, t)
+	})
 	r.unfinished = len(r.tasks)
 	for _, t := range r.tasks {
 		t.fetch, t.leaseEnd, t.transact = r, leaseEnd, transact

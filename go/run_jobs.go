@@ -47,12 +47,8 @@ func (w *Worker) RunJobs(ctx context.Context, tx pgx.Tx, options TestOptions) ([
 }
 
 func (w *Worker) runInTest(ctx context.Context, s session, t *task) error {
-	handlerCtx, cancel := context.WithCancelCause(ctx)
-	defer cancel(nil)
-	t.cancel = cancel
-	if timeout := w.options.Timeout; timeout > 0 {
-		defer time.AfterFunc(timeout, func() { t.abort(timeoutError(timeout)) }).Stop()
-	}
+	handlerCtx := t.start(ctx, w.options.Timeout)
+	defer t.cancel(nil)
 	var failed *failure
 	w.perform(handlerCtx, t, func(f *failure) { failed = f })
 	if err := t.aborted(); err != nil {

@@ -8,7 +8,9 @@ package rowbell
 import (
 	"context"
 	"crypto/tls"
+	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/jackc/pgx/v5"
@@ -28,24 +30,46 @@ func beginWithLimits(s server, timeout time.Duration) string {
 	return begin
 }
 
-// inPool returns the function that runs the transactions of tasks.
-func inPool(pool *pgxpool.Pool, begin string) func(context.Context, *task, func(pgx.Tx) error) error {
+// inPool returns the function that runs the transactions of tasks. An outage must not cost a job an attempt, so that
+// function tries until the handler is aborted. It calls onOutage before its first pause.
+func inPool(pool *pgxpool.Pool, begin string, onOutage func(*task, error)) func(context.Context, *task, func(pgx.Tx) error) error {
 	return func(ctx context.Context, t *task, work func(pgx.Tx) error) error {
-		// After a failover, each idle connection of the pool may be dead. That must not cost the job an attempt.
-		for tries := int32(0); ; tries++ {
+		t.setWaiting(time.Now())
+		defer t.setWaiting(time.Time{})
+		for dead, pause := int32(0), retryFirst; ; {
 			if err := t.aborted(); err != nil {
 				return err
 			}
 			pooled, err := pool.Acquire(ctx)
-			if err != nil {
+			if err == nil {
+				var wasDead bool
+				if wasDead, err = transactOn(ctx, pooled, begin, t, work); !wasDead {
+					return err
+				}
+				if dead++; dead <= pool.Stat().MaxConns() { // after a failover, each idle connection may be dead
+					continue
+				}
+			} else if ctx.Err() != nil || !isOutage(err) {
 				return err
 			}
-			wasDead, err := transactOn(ctx, pooled, begin, t, work)
-			if !wasDead || tries >= pool.Stat().MaxConns() {
-				return err
+			if pause == retryFirst {
+				onOutage(t, err)
+			}
+			select {
+			case <-ctx.Done():
+				return fmt.Errorf("%w: %w", ctx.Err(), err)
+			case <-time.After(pause):
+				pause = min(2*pause, retryMost)
 			}
 		}
 	}
+}
+
+// isOutage reports whether a connection has failed for another reason than its login, its database or a right.
+func isOutage(err error) bool {
+	_, isOfConnect := errors.AsType[*pgconn.ConnectError](err)
+	state := sqlState(err)
+	return isOfConnect && !slices.Contains([]string{"28", "3D", "42"}, state[:min(2, len(state))])
 }
 
 // transactOn takes the connection. wasDead says that it was lost before work began.
@@ -84,6 +108,7 @@ func transactOn(ctx context.Context, pooled *pgxpool.Conn, begin string, t *task
 	if tx, err = conn.BeginTx(ctx, pgx.TxOptions{BeginQuery: begin}); err != nil {
 		return conn.IsClosed() && ctx.Err() == nil, err
 	}
+	t.setWaiting(time.Time{})
 	if err = t.workAndComplete(ctx, tx, work); err != nil {
 		return false, err
 	}

@@ -19,13 +19,14 @@ import (
 
 // Options are the settings of a Worker. A zero value means the default.
 type Options struct {
-	// Concurrency is how many handlers run at once. The default is 1.
+	// Concurrency is how many handlers run at once. The default is 1. For Job.Transaction, give the pool as many MaxConns.
 	Concurrency int
 	// Prefetch is how many more jobs the worker takes in advance. For many short jobs, try 500.
 	Prefetch int
 	// Lease is how long the jobs of a dead process stay reserved for it. The default is a minute.
 	Lease time.Duration
-	// Timeout aborts a handler that takes longer, and fails its attempt. By default there is none.
+	// Timeout is the deadline of a handler's context. If it passes, the attempt fails, unless the handler has committed,
+	// or has spent most of that time waiting for a connection in Job.Transaction. By default there is none.
 	Timeout time.Duration
 	// Poll is the time between fetches from an empty queue, unless a notification comes. The default is a second.
 	Poll time.Duration
@@ -149,6 +150,7 @@ func (w *Worker) perform(ctx context.Context, t *task, end func(*failure)) {
 			err = &panicError{value, debug.Stack()}
 		}
 		t.transacting.Lock() // a transaction in another goroutine still decides, and no later one can begin
+		t.expire()
 		if err == nil || t.transactionErr == errBypassed {
 			err = t.transactionErr
 		}

@@ -127,6 +127,46 @@ func TestNoHandlerEndsTheWorker(t *testing.T) {
 	equal(t, hooked, 2) // the pool's one connection, and the worker's
 }
 
+// runOne runs a worker until its handler has ended for one new job.
+func runOne(t *testing.T, pool *pgxpool.Pool, timeout time.Duration, handler func(context.Context, *rowbell.Job[any]) error) (log string) {
+	ctx, stop := context.WithCancel(t.Context())
+	var lines strings.Builder
+	worker := rowbell.NewWorker(pool, "w", rowbell.Options{Timeout: timeout, Logger: slog.New(slog.NewTextHandler(&lines, nil))})
+	worker.Handle("mail", func(ctx context.Context, job *rowbell.Job[any]) error {
+		stop()
+		return handler(ctx, job)
+	})
+	must(0, pgx.BeginFunc(ctx, pool, func(tx pgx.Tx) error { record(ctx, tx, "a", nil); return nil }))
+	must(0, exec.Command("rowbell-relay", "--once").Run())
+	must(0, worker.Run(ctx))
+	return lines.String()
+}
+
+func TestTimeoutIsTheDeadlineAndAnEarlyReturnCompletesNothing(t *testing.T) {
+	pool := newPool(t, pgxpool.Options{})
+	log := runOne(t, pool, 100*time.Millisecond, func(ctx context.Context, _ *rowbell.Job[any]) error {
+		_, hasDeadline := ctx.Deadline()
+		equal(t, hasDeadline, true)
+		<-ctx.Done()
+		equal(t, ctx.Err(), context.DeadlineExceeded)
+		failsWith(t, context.Cause(ctx), "did not finish within timeout")
+		return nil
+	})
+	equal(t, value(pool, "select error ~ 'within timeout' from rowbell.attempts"), "true")
+	equal(t, strings.Count(log, "handler aborted"), 1)
+}
+
+func TestAStarvedPoolCostsNoAttempt(t *testing.T) {
+	pool := newPool(t, pgxpool.Options{MaxConns: 1})
+	log := runOne(t, pool, 6*time.Second, func(ctx context.Context, job *rowbell.Job[any]) error {
+		defer must(pool.Acquire(ctx)).Release()
+		return job.Transaction(ctx, func(pgx.Tx) error { return nil })
+	})
+	equal(t, value(pool, "select state || ' ' || attempts from rowbell.job_states"), "ready 0")
+	equal(t, strings.Contains(log, "raise the pool's MaxConns"), true)
+	must(pool.Exec(t.Context(), "delete from rowbell.jobs"))
+}
+
 func TestAJobRunsInTheTraceOfItsWriter(t *testing.T) {
 	spans := tracetest.NewSpanRecorder()
 	otel.SetTracerProvider(sdk.NewTracerProvider(sdk.WithSpanProcessor(spans)))

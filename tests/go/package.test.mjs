@@ -4,8 +4,8 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { test } from 'node:test';
 import { LONG } from '../support/long.mjs';
-import { blocks, root, until } from '../support/world.mjs';
-import { HANG, JOBS, numbers, queue } from '../schema/workers/queue.mjs';
+import { blocks, psql, root, until } from '../support/world.mjs';
+import { HANG, JOBS, numbers, queue, serverStop } from '../schema/workers/queue.mjs';
 
 async function run(q, cwd, script) {
   const shell = q.start('bash', ['-ec', script], { cwd });
@@ -24,15 +24,38 @@ test('go: the worker of the manual has at most 50 lines, runs in a module of its
   writeFileSync(`${cwd}/main_test.go`, itsTest);
   await run(q, cwd, `go mod init shop\n${install.replace('/path/to/rowbell/', root)}go test -vet=off -count 1 . && go build`);
 
+  await q.add(numbers(10).map(n => `users/${n}`), '{"email": "ann@example.com"}', 'user.signed_up');
+  for (const statement of ['begin', 'lock greetings']) await q.rows(statement);
   const worker = q.start(`${cwd}/shop`, []);
-  await q.add(['users/1'], '{"email": "ann@example.com"}', 'user.signed_up');
-  await q.untilIs(`select string_agg(email, ' ') from greetings`, 'ann@example.com');
+  await q.untilIs(`select count(*)::int from pg_locks where relation = 'greetings'::regclass and not granted`, 10); // no handler waits for the pool
+  await q.rows('commit');
+  await q.untilIs(`select count(*)::int from greetings where email = 'ann@example.com'`, 10);
   worker.kill('SIGTERM');
   assert.deepEqual([await worker.ended, worker.output, await q.value(JOBS)], [0, '', null]);
 });
 
 test('go: panics, spans, contexts and wrong arguments', HANG, async t => {
   await run(await queue(t), root, 'go test -C go -vet=off -count 1 . && go test -C tests/go -vet=off -count 1 .');
+});
+
+test('go: prefetched jobs lose no attempt while PostgreSQL restarts', { ...HANG, ...LONG }, async t => {
+  const q = await queue(t);
+  await q.add(['hold', ...numbers(20).map(n => `greet ${n}`)]);
+  const options = { url: q.url, types: ['mail'], prefetch: 100, leaseMs: 3_600_000, logs: true };
+  const worker = q.start(process.env.ROWBELL_TEST_GO_WORKER, [JSON.stringify(options)], { stdio: 'pipe' });
+  await q.untilIs('select count(lease_until)::int from rowbell.jobs', 21);
+  psql(q.superuserUrl, 'checkpoint');
+  const restart = serverStop(q);
+  try {
+    worker.stdin.write('open\n');
+    await until('a transaction meets the outage', () => /transaction waits|handler failed/.test(worker.output));
+  } finally {
+    restart();
+  }
+  assert.doesNotMatch(worker.output, /handler failed/);
+  await until('the observer connects', () => q.rows('select').catch(() => false));
+  await q.untilIs(JOBS, null);
+  assert.deepEqual(await q.rows(`select count(*)::int, count(*) filter (where class = 'delivered')::int from rowbell.attempts`), [21, 21]);
 });
 
 test('go: three workers are killed at random, and the writes of each of 10,000 jobs happen once', { timeout: 900_000, ...LONG }, async t => {
