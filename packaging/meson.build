@@ -25,7 +25,8 @@ install_data('systemd/rowbell.target', install_dir: unit_directory)
 install_data('systemd/sysusers.conf', rename: 'rowbell.conf', install_dir: 'lib/sysusers.d')
 install_data('../migrations/roles.sql', install_dir: data_directory / 'rowbell')
 install_data('../CHANGELOG.md', install_dir: data_directory / 'doc/rowbell')
-install_data('monitoring/alerts.yml', 'monitoring/dashboard.json', install_dir: data_directory / 'rowbell/monitoring')
+install_data('helm/monitoring/alerts.yml', 'helm/monitoring/dashboard.json',
+  install_dir: data_directory / 'rowbell/monitoring')
 # systemd reads the environment files as root, so no other user needs access to them.
 install_emptydir(config_directory, install_mode: 'rwx------')
 

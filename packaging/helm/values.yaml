@@ -27,6 +27,11 @@ topologySpread: []
 # 5 s in which a gateway or portal still accepts clients, ROWBELL_DRAIN (25 s), and 5 s more.
 terminationGracePeriodSeconds: 35
 
+# Further flags of `rowbell release`, for both Jobs. Example: [--no-roles, --skip-broken]
+releaseFlags: []
+# Then the migration is ended, and rolls back. Keep this below Helm's --timeout, which is 300 s by default.
+migrationDeadlineSeconds: 270
+
 # The next five sections also take secret, env, volumes, volumeMounts and serviceAccountName.
 release: # both Jobs
   resources:

@@ -1,6 +1,9 @@
 {{- range $process := list "relay" "dispatcher" }}
 {{- $own := get $.Values $process }}
 {{- if $own.autoscaling.enabled }}
+{{- if not (and (ge (int $own.replicas) 1) (le (int $own.replicas) (int $own.autoscaling.maxReplicas))) }}
+  {{- fail (printf "%s.replicas must be from 1 to %[1]s.autoscaling.maxReplicas, which is %v" $process $own.autoscaling.maxReplicas) }}
+{{- end }}
 ---
 apiVersion: autoscaling/v2
 kind: HorizontalPodAutoscaler

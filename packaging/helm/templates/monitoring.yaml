@@ -9,10 +9,6 @@ spec:
   ports:
     - {name: admin, port: 9090, targetPort: admin}
 
-{{- define "rowbell.monitoringFile" -}}
-{{ (first .).Files.Get (print "monitoring/" (last .)) | required "the links in the chart's folder monitoring must lead to packaging/monitoring" }}
-{{- end }}
-
 {{- with .Values.monitoring }}
 {{- if .serviceMonitor }}
 ---
@@ -31,7 +27,7 @@ spec:
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
 metadata: {{- include "rowbell.metadata" (list $ "rowbell" .labels) | nindent 2 }}
-spec: {{- include "rowbell.monitoringFile" (list $ "alerts.yml") | nindent 2 }}
+spec: {{- $.Files.Get "monitoring/alerts.yml" | nindent 2 }}
 {{- end }}
 {{- if .dashboard }}
 ---
@@ -39,6 +35,6 @@ apiVersion: v1
 kind: ConfigMap
 metadata: {{- include "rowbell.metadata" (list $ "rowbell-dashboard" .dashboardLabels) | nindent 2 }}
 data:
-  rowbell.json: {{ include "rowbell.monitoringFile" (list $ "dashboard.json") | toJson }}
+  rowbell.json: {{ $.Files.Get "monitoring/dashboard.json" | toJson }}
 {{- end }}
 {{- end }}

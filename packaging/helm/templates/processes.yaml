@@ -1,7 +1,5 @@
-{{- /* Gateways face the internet. So they must not get the sealing key, nor the secrets that rowbell.yaml names. */}}
-{{- $database := list "DATABASE_URL" "DIRECT_DATABASE_URL" }}
-{{- $stream := list "REDIS_URL" "ROWBELL_AUTH" "ROWBELL_CALLOUT_URL" "ROWBELL_JWT_SECRET" "ROWBELL_JWT_SECOND_SECRET" }}
-{{- $shares := dict "relay" $database "dispatcher" "all" "gateway" (concat $database $stream) }}
+{{- $keys := .Files.Get "shared-keys.yaml" | fromYaml }}
+{{- $shares := dict "relay" (concat $keys.both $keys.relay) "dispatcher" "all" "gateway" (concat $keys.both $keys.gateway) }}
 {{- $ports := dict "gateway" 8080 "portal" 8090 }}
 
 {{- define "rowbell.processContainer" -}}

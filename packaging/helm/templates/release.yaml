@@ -22,11 +22,11 @@ data:
 {{- $when := "pre" }}
 {{- /* As process 1, the command ignores SIGTERM. It can be killed at any time. */}}
 {{- $spec := dict "restartPolicy" "Never" "terminationGracePeriodSeconds" 1 }}
-{{- $container := dict "command" (list "rowbell" "release" "--schema-only") }}
+{{- $container := dict "command" (concat (list "rowbell" "release" "--schema-only") $.Values.releaseFlags) }}
 {{- if eq $job "release" }}
   {{- $when = "post" }}
   {{- $_ := set $spec "volumes" (prepend ($own.volumes | default list) $volume) }}
-  {{- $container = dict "command" (list "rowbell" "release" "--file" "/etc/rowbell/rowbell.yaml")
+  {{- $container = dict "command" (concat (list "rowbell" "release" "--file" "/etc/rowbell/rowbell.yaml") $.Values.releaseFlags)
         "volumeMounts" (prepend ($own.volumeMounts | default list) $mount) }}
 {{- end }}
 ---
@@ -39,6 +39,10 @@ metadata: {{- include "rowbell.metadata" (list $ (print "rowbell-" $job)) | nind
     helm.sh/hook-delete-policy: before-hook-creation
 spec:
   backoffLimit: 2
+  {{- if eq $job "migrate" }}
+  # A migration that commits after Helm has given up would end the old pods, and no new ones would come.
+  activeDeadlineSeconds: {{ int $.Values.migrationDeadlineSeconds }}
+  {{- end }}
   # A wrong file or variable, and a schema that refuses this release, would fail again.
   podFailurePolicy:
     rules:

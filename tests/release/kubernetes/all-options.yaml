@@ -6,6 +6,8 @@ nodeSelector: {kubernetes.io/os: linux}
 tolerations: [{key: spot, operator: Exists}]
 topologySpread: [{topologyKey: topology.kubernetes.io/zone, maxSkew: 1, whenUnsatisfiable: ScheduleAnyway}]
 terminationGracePeriodSeconds: 60
+releaseFlags: [--check-environment, --skip-broken]
+migrationDeadlineSeconds: 200
 release:
   secret: deployer
   volumes: &volumes [{name: ca, secret: {secretName: ca}}]

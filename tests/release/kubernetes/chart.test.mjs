@@ -3,12 +3,13 @@ import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
 import { mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import { before, describe, test } from 'node:test';
-import { load } from 'js-yaml';
+import { load, loadAll } from 'js-yaml';
 import { api, newFolder, shell, startApiServer, variablesOf, withKubelet } from './api_server.mjs';
 import { blocks, root, world } from '../../support/world.mjs';
 
 const [VALUES] = blocks('docs/setup/kubernetes.md', 'yaml'), [INSTALL, TAKE_OVER, TEMPLATE] = blocks('docs/setup/kubernetes.md', 'sh');
 const UPGRADE = INSTALL.trim().split('\n').at(-1), BOTH = ['rowbell-migrate 0', 'rowbell-release 0'];
+const [ROLLBACK] = /(?<=`)helm [^`]*rollback[^`]*/.exec(readFileSync(`${root}docs/setup/kubernetes.md`, 'utf8'));
 const LAST_KUSTOMIZE = 'e290f430';
 const TABLES = 'tables: {orders: {}}\n', PARTNER = 'subscriptions: {partner: {kind: webhook, url: "https://partner.example/", types: [orders.*]}}\n';
 const KEY = Buffer.alloc(32, 2).toString('base64');
@@ -59,10 +60,26 @@ describe('the chart', { skip: !process.env.ROWBELL_TEST_KUBERNETES && 'needs mic
     for (const [values, message] of [
       ['file=', /give your rowbell.yaml/], ['relay.replica=3', /replica/], ['relay.replicas=two', /replicas/],
       ['gateway.autoscaling.enabled=true', /autoscaling/], ['ingress.portalHost=a.example', /portal.replicas/], ['files./a=b', /\/a/],
+      ['relay.autoscaling.enabled=true,relay.replicas=6', /relay.replicas must be from 1 to relay.autoscaling.maxReplicas, which is 4/],
+      ['dispatcher.autoscaling.enabled=true,dispatcher.replicas=0', /dispatcher.replicas must be from 1/],
     ]) {
       const { status, error } = await helm(`template --set file=tables: --set ${values}`);
       assert.equal(status, 1, values);
       assert.match(error, message);
+    }
+  });
+
+  test('a copy of the chart works alone, and relays and gateways get all their variables of the one Secret', async () => {
+    const { status, out, error } = await shell(`cp -r ${root}packaging/helm chart; test -z "$(find chart -type l)"
+      helm template chart --set file=tables:,secret=one,monitoring.alerts=true,monitoring.dashboard=true`, newFolder());
+    assert.equal(status, 0, error);
+    const surface = readFileSync(`${root}tests/release/surface/surface.txt`, 'utf8');
+    for (const program of ['rowbell-relay', 'rowbell-gateway']) {
+      const { env, envFrom } = containerOf(loadAll(out).find(object => object?.kind === 'Deployment' && object.metadata.name === program));
+      const read = surface.match(new RegExp(`(?<=^variable ${program} )\\w+$`, 'gm')).filter(name => !/^ROWBELL_(CHECK|ONCE)$/.test(name));
+      const given = new Set(env.map(({ name }) => name.replace(/_FILE$/, '')).filter(name => !name.startsWith('PG')));
+      assert.deepEqual([given, envFrom], [new Set(read), undefined]);
+      assert.ok(!given.has('ROWBELL_SECRET_KEY'));
     }
   });
 
@@ -96,11 +113,11 @@ describe('the chart', { skip: !process.env.ROWBELL_TEST_KUBERNETES && 'needs mic
     assert.equal(await image(), 'third', 'a refused file holds back no pod');
 
     sql(`insert into rowbell.migrations (name, version, compatible_from, checksum) values ('9999_later', 9999, 9999, 'x')`);
-    assert.deepEqual((await run('helm -n rowbell rollback rowbell 2', 1)).jobs, ['rowbell-migrate 4']);
+    assert.deepEqual((await run(`${ROLLBACK} 2`, 1)).jobs, ['rowbell-migrate 4']);
     assert.equal(await image(), 'third', 'pods that cannot use the schema do not start');
 
     sql('update rowbell.migrations set compatible_from = 1 where version = 9999');
-    const { jobs, log } = await run('helm -n rowbell rollback rowbell 1');
+    const { jobs, log } = await run(`${ROLLBACK} 1`);
     assert.deepEqual(jobs, BOTH);
     assert.match(log, /newer version 9999/);
     assert.equal(jobsAfterOrder(2), '1|1', 'the webhook gets jobs again; a dispatcher would release the held one');
@@ -118,6 +135,10 @@ describe('the chart', { skip: !process.env.ROWBELL_TEST_KUBERNETES && 'needs mic
     await admitsPods();
     assert.equal(sql(`select nspowner::regrole from pg_namespace where nspname = 'rowbell'`), 'rowbell_owner');
     assert.match(sql('select rowbell.export()'), /"Paid"/);
+
+    const { migrate, release } = await all('apis/batch/v1', 'jobs');
+    assert.deepEqual([migrate, release].map(job => [containerOf(job).command.at(-1), job.spec.activeDeadlineSeconds]),
+      [['--skip-broken', 200], ['--skip-broken', undefined]]);
 
     const { dispatcher, gateway, portal } = await deployments(), { spec: pod } = dispatcher.spec.template;
     assert.deepEqual(pod.topologySpreadConstraints[0].labelSelector, dispatcher.spec.selector);
@@ -160,6 +181,14 @@ describe('the chart', { skip: !process.env.ROWBELL_TEST_KUBERNETES && 'needs mic
     assert.deepEqual((await run(TAKE_OVER)).jobs, BOTH);
     assert.deepEqual(await kept(), earlier);
     await admitsPods();
+
+    // kubectl still owns these fields too.
+    const relay = async () => (({ relay }) => [relay.spec.replicas, containerOf(relay).resources.limits.memory])(await deployments());
+    assert.deepEqual((await run(`${UPGRADE} --set relay.replicas=3,relay.resources.limits.memory=2Gi`)).jobs, BOTH);
+    assert.deepEqual(await relay(), [3, '2Gi']);
+    await run('kubectl -n rowbell scale deployment rowbell-relay --replicas 5');
+    assert.deepEqual((await run(ROLLBACK)).jobs, BOTH);
+    assert.deepEqual(await relay(), [2, '1Gi']);
   });
 
   test('helm template serves kustomize, also for a second image', async t => {
