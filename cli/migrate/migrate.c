@@ -470,6 +470,11 @@ bool migrate_on_trial(const struct cli *cli, struct error *ret_error) {
     return ok;
 }
 
+[[nodiscard]] static bool end_outdated_sessions(struct cli *cli, struct error *ret_error) {
+    return cli_script(cli, migration_sql_renewal_begin, ret_error) &&
+           cli_script(cli, sql_end_outdated_sessions.sql, ret_error) && cli_script(cli, "commit", ret_error);
+}
+
 // The work for each table and sequence, in short transactions. What a failure leaves undone is found again by the next
 // call.
 [[nodiscard]] static bool renew_tables(struct cli *cli, struct error *ret_error) {
@@ -536,14 +541,15 @@ static bool is_busy(const struct error *error) {
         return false;
     }
     bool committed = PQtransactionStatus(cli->conn) == PQTRANS_IDLE; // not after a dry run, nor on a newer schema
-    bool ok = !committed || run_patiently(cli, renew_tables, "no event is lost", ret_error);
-    // The old processes are refused by now, so a failure here must not hold back the new ones.
-    if (!ok && cli->leaves_renewal) {
-        fprintf(stderr, "rowbell: %s\n", ret_error->text);
-        *ret_error = (struct error){0};
-        return true;
+    if (!committed || !cli->leaves_renewal) {
+        return !committed || run_patiently(cli, renew_tables, "no event is lost", ret_error);
     }
-    return ok;
+    // The old processes are refused by now, so nothing here may hold back the new ones.
+    struct error error = {0};
+    if (!end_outdated_sessions(cli, &error)) {
+        fprintf(stderr, "rowbell: end the sessions of the old processes: %s\n", error.text);
+    }
+    return true;
 }
 
 bool run_schema_status(struct cli *cli, struct error *ret_error) {

@@ -5,6 +5,7 @@
 -- privileges_lost: PUBLIC has other rights than closed.sql gave it, as after a restore without privileges. An internal
 -- and a public function stand for all.
 -- may_use_roles: the caller can create the groups and become rowbell_owner, or an administrator has done that for it.
+-- Before PostgreSQL 16, CREATEROLE could also join an existing rowbell_owner, which may own other teams' installations.
 select n.nspname is not null as schema_exists,
        coalesce(pg_get_userbyid(n.nspowner) = 'rowbell_owner', false) as owned_by_role,
        exists (select from pg_class c where c.relnamespace = n.oid and c.relname = 'migrations') as recorded,
@@ -21,7 +22,7 @@ select n.nspname is not null as schema_exists,
                   and has_function_privilege('public', f.oid, 'execute') = (f.proname = 'caller_of'))
          as privileges_lost,
        (select case when to_regrole('rowbell_owner') is null then r.rolsuper or r.rolcreaterole
-                    when not has_options then r.rolcreaterole or pg_has_role(to_regrole('rowbell_owner'), 'member')
+                    when not has_options then pg_has_role(to_regrole('rowbell_owner'), 'member')
                     else pg_has_role(to_regrole('rowbell_owner'), 'set, member with admin option') end
           from pg_roles r where r.rolname = current_user) as may_use_roles
   from (values (current_setting('server_version_num')::int >= 160000)) as since_16 (has_options)

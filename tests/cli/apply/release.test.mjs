@@ -21,8 +21,10 @@ for (const [name, roles, flags, owner] of [
   });
 }
 
-test('release: where the groups exist, a login without CREATEROLE uses them only if it is in rowbell_owner', async t => {
-  for (const [login, group, owner] of [['stranger', '', 'stranger'], ['granted', 'in role rowbell_owner', 'rowbell_owner']]) {
+test('release: where the groups exist, a login uses them only if it is in rowbell_owner', async t => {
+  for (const [login, group, owner] of [
+    ['stranger', '', 'stranger'], ['creator', 'createrole', 'creator'], ['granted', 'in role rowbell_owner', 'rowbell_owner'],
+  ]) {
     const { sh, url, superuserUrl } = await empty(t, true), { password, pathname } = new URL(url);
     psql(superuserUrl, `create role ${login} login password '${password}' ${group}; grant create on database ${pathname.slice(1)} to ${login}`);
     sh(`rowbell release --schema-only --database-url ${url.replace('you', login)}`);
@@ -45,16 +47,21 @@ test('release: --schema-only succeeds with its commit, and the next step renews 
   psql(superuserUrl, `delete from rowbell.capture_made;
     create function refuse() returns event_trigger language plpgsql as $$ begin raise 'not now'; end $$;
     create event trigger refuse on ddl_command_start when tag in ('CREATE FUNCTION') execute function refuse()`);
-  assert.match(sh('rowbell release --schema-only 2>&1'), /earlier capture functions.*not now/s);
+  assert.doesNotMatch(sh('rowbell release --schema-only 2>&1'), /capture functions/);
   assert.throws(() => sh(RELEASE), { stderr: /not now/ });
   psql(superuserUrl, 'drop event trigger refuse');
+  sh('rowbell release --schema-only');
+  assert.equal(sql('select count(*) from rowbell.capture_made'), '0');
   sh(RELEASE);
   assert.equal(sql('select count(*) from rowbell.capture_made'), '1');
 });
 
-test('release: the unit of systemd has the same command', async t => {
+test('release: the unit of systemd has the same command, and finds the files that rowbell.yaml names', async t => {
   const { sh } = await empty(t, false);
   const [, command] = /^ExecStart=@BIN@\/(.*)/m.exec(readFileSync(`${root}packaging/systemd/release.service.in`, 'utf8'));
-  const script = `cd "$(mktemp -d)"; trap 'rm -r "$PWD"' EXIT; echo 'tables: {orders: {}}' >rowbell.yaml; ${command.replace('%d', '$PWD')}`;
+  const script = `cd "$(mktemp -d)"; trap 'rm -r "$PWD"' EXIT; mkdir -p rowbell-release/schemas
+    echo '{"type": "object"}' >rowbell-release/schemas/order.paid.json
+    echo 'types: {order.paid: {schema: schemas/order.paid.json}}' >rowbell-release/rowbell.yaml
+    ${command.replace('@CONFIG@', '$PWD/rowbell')}`;
   assert.match(sh(script), /1 change made/);
 });

@@ -93,10 +93,12 @@ systemctl start "${units[@]}"
 [ "$(processes)" != "$before" ]
 
 echo '== the release step runs as a unit'
-echo 'types: {released: {}}' >/etc/rowbell/rowbell.yaml
+mkdir -p /etc/rowbell-release/schemas
+echo '{"type": "object"}' >/etc/rowbell-release/schemas/released.json
+echo 'types: {released: {schema: schemas/released.json}}' >/etc/rowbell-release/rowbell.yaml
 systemctl start rowbell-release
 is_true "select rowbell.export() -> 'types' ? 'released'"
-rm /etc/rowbell/rowbell.yaml
+rm -r /etc/rowbell-release
 
 echo '== serve runs as one unit'
 systemctl enable --now rowbell-serve
