@@ -33,13 +33,16 @@ const note = ({ state, repeat, wait, removed }) =>
 /** @param {Delivery} delivery @param {string} type */
 const summary = (delivery, type) => div("delivery", status(delivery, type), div("", destination(delivery), small(note(delivery))));
 
-/** Lower for what needs attention sooner. @param {DeliveryDetails} delivery */
-const rank = ({ removed, state, attempts: [last] }) => (removed ? 3 : last && !last.succeeded ? 0 : state !== "delivered" ? 1 : 2);
+/** @param {DeliveryDetails} delivery */
+const hasFailed = ({ attempts: [last] }) => Boolean(last) && !last.succeeded;
+
+/** Lower for what needs attention sooner. @param {DeliveryDetails} it */
+const rank = (it) => (it.removed ? 4 : (it.state === "delivered" ? 2 : 0) + (hasFailed(it) ? 0 : 1));
 
 /** Returns the answer to the last attempt, if that has failed. @param {DeliveryDetails} delivery */
 async function lastAnswer(delivery) {
   const [last] = delivery.attempts;
-  if (rank(delivery) > 0 || last.status === null) return null;
+  if (delivery.removed || !hasFailed(delivery) || last.status === null) return null;
   return answerOf(await request("GET", `${endpointPath(delivery.endpoint_id)}/attempts/${last.id}`));
 }
 
