@@ -40,9 +40,9 @@ const brokers = [
 const findingsOfSubscriptions = new Set([
   "backlog", "failing", "replicas are unknown", "disabled", "waits for its rate",
   "customer has paused", "keeps old events", "poisoned", "backfill is stuck", "condition put aside",
-  "condition cannot match", "type never arrives", "values are not read", "template cannot send deletes", "column is not included",
-  "table has no scope", "scopes of two kinds", "column is not watched", "copy is out of date", "secret has blanks",
-  "index is not read", "index cannot work", "owner is gone",
+  "condition cannot match", "type never arrives", "values are not read", "template cannot send deletes", "tombstones hit other rows",
+  "column is not included", "table has no scope", "scopes of two kinds", "column is not watched", "copy is out of date",
+  "secret has blanks", "index is not read", "index cannot work", "owner is gone",
 ]);
 // end
 

@@ -85,9 +85,12 @@ static bool step(struct test *test, bool passed, const char *name, const char *f
 
 [[nodiscard]] static bool read_broker(struct test *test, const PGresult *row, const char *secret,
                                       struct error *ret_error) {
-    struct broker_stored stored = {PQgetvalue(row, 0, 1), secret, PQgetvalue(row, 0, 6),
+    struct broker_stored stored = {PQgetvalue(row, 0, 1),
+                                   secret,
+                                   PQgetvalue(row, 0, 6),
                                    PQgetvalue(row, 0, PQfnumber(row, "source")),
-                                   db_bool(row, 0, PQfnumber(row, "of_operator"))};
+                                   db_bool(row, 0, PQfnumber(row, "of_operator")),
+                                   PQgetvalue(row, 0, PQfnumber(row, "patterns"))};
     struct broker_rules rules = {&test->outbound->egress, test->outbound->ca_file, test->outbound->ca_only};
     return broker_target_init(&test->broker, &stored, test->keys, &rules, ret_error) &&
            broker_is_built(test->broker.url.kind, ret_error);

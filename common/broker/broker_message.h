@@ -29,6 +29,7 @@ struct broker_message {
     const char *id, *topic;
     const char *destination; // the topic without its {key}: such topics mostly fail together
     const char *key;         // NULL if it needs a subject, and the event has none
+    bool shares_key;         // another row can have this key in this topic
     const char *value;
     size_t value_length;
     struct broker_header {

@@ -1,4 +1,5 @@
 #include "common/broker/broker_target.h"
+#include "common/base/memory.h"
 #include "common/base/text_file.h"
 #include "common/http/http_target.h"
 #include "common/net/authorities.h"
@@ -10,6 +11,7 @@
 #include <openssl/crypto.h>
 #include <regex.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <strings.h>
 
@@ -138,7 +140,8 @@ bool broker_url_parse(const char *text, struct broker_url *ret_url, struct error
 bool broker_target_init(struct broker_target *target, const struct broker_stored *stored, const struct seal_keys *keys,
                         const struct broker_rules *rules, struct error *ret_error) {
     const char *seal_id = stored->seal_id, *secret = stored->secret;
-    *target = (struct broker_target){.egress = rules->egress, .of_operator = stored->of_operator};
+    *target = (struct broker_target){
+        .egress = rules->egress, .types = memory_copy_text(stored->types), .of_operator = stored->of_operator};
     const struct settings *values = &target->values;
     if (!settings_init(&target->values, stored->settings, ret_error) ||
         !hidden_open(&target->values, seal_id, keys, nullptr, ret_error) ||
@@ -181,5 +184,7 @@ void broker_target_close(struct broker_target *target) {
     wipe(&target->password);
     wipe(&target->client_key);
     buffer_free(&target->authorities);
+    free(target->types);
+    target->types = nullptr;
     settings_close(&target->values);
 }

@@ -38,6 +38,7 @@ struct broker_target {
     char seal_id[40], source[65];       // as stored
     struct buffer password, client_key; // opened; empty if there is none
     struct buffer authorities;          // PEM; empty: the system's
+    char *types;                        // owned; as stored
     bool of_operator;                   // as stored
     bool counts_replicas;               // wait_replicas is not set, which differs from 0
     bool shares_keys;                   // the option key can give two subjects the same key
@@ -50,6 +51,7 @@ struct broker_stored {
     const char *seal_id; // tells the subscription from all others
     const char *source;  // the id of the installation
     bool of_operator;    // its owner is one, so it may use the credentials of this process
+    const char *types;   // its patterns, with spaces between them
 };
 
 // Errors never contain a secret. Close the target also after a failure.

@@ -282,7 +282,8 @@ static void on_soon(uv_idle_t *soon) {
                                    .secret = subscription->secret_count > 0 ? subscription->secrets[0] : nullptr,
                                    .seal_id = subscription->seal_id,
                                    .source = subscription->source,
-                                   .of_operator = subscription->of_operator};
+                                   .of_operator = subscription->of_operator,
+                                   .types = subscription->types};
     if (!broker_target_init(&outlet->target, &stored, &brokers->keys, &brokers->rules, ret_error) ||
         !broker_is_built(outlet->target.url.kind, ret_error)) {
         outlet_release(outlet);

@@ -16,6 +16,7 @@ struct subscription {
     bool of_operator; // it is a broker whose owner is an operator
     int64_t customer; // as in struct subscription_change
     char *settings;   // JSON text; each sink reads its own keys
+    char *types;      // as in struct subscription_change
     char **secrets;   // newest first, as stored ("plain:whsec_...")
     int secret_count;
     char *scope;      // NULL if it spans tenants; only that of a broker has its text

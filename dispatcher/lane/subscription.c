@@ -54,6 +54,7 @@ struct subscription_version *subscription_version_new(const struct sink *sink,
                                                   .of_operator = change->of_operator,
                                                   .customer = change->customer,
                                                   .settings = memory_copy_text(change->settings),
+                                                  .types = memory_copy_text(change->types),
                                                   .owner = memory_copy_text(change->owner),
                                                   .scope = memory_copy_text(change->scope),
                                                   .seal_id = memory_copy_text(change->seal_id),
@@ -105,6 +106,7 @@ void subscription_version_unref(struct subscription_version *version) {
     free(subscription->state);
     free(subscription->settings);
     free(subscription->owner);
+    free(subscription->types);
     free(subscription->scope);
     free(subscription->seal_id);
     free(subscription->source);

@@ -43,6 +43,28 @@ begin
     select 'scopes of two kinds', rowbell.scope_mix(rowbell.scoped_tables(target)) where has_mix;
 end $$;
 
+-- The key of the format debezium is the subject without its aggregate. Returns the rows that can share such a key in
+-- one topic, or NULL if there are none. short_key_is_shared in broker_message.c asks that for each message.
+create or replace function rowbell.short_key_sharers(target rowbell.subscriptions) returns text
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+declare
+  topic constant text := coalesce(target.settings ->> 'topic', (rowbell.format_of(target.settings)).topic);
+  types constant rowbell.event_types[] := array(
+    select t from rowbell.routes r join rowbell.event_types t on t.id = r.type_id where r.subscription_id = target.id);
+begin
+  return case
+    when topic ~ '[{]aggregate[}]' then null
+    when topic !~ '[{](table|type)[}]'
+         and (select count(distinct regexp_replace(name, '[.][^.]*$', '')) > 1 or bool_or(name ^@ '*')
+                from unnest(target.types || array(select t.type from unnest(types) t)) as name)
+      then 'other tables'' rows'
+    when topic !~ '[{]scope[}]' and target.scope is null
+         and exists (select from rowbell.values_tables(target) p where p.tenant is not null)
+      then 'other tenants'' rows'
+    when exists (select from unnest(types) t where t.published_id is null)   -- their subjects can be of any table
+      then 'other aggregates' end;
+end $$;
+
 -- Returns the problems of a stored subscription. The portal has checked the names in a customer's endpoint, so doctor,
 -- which has no reader, skips these.
 create or replace function rowbell.subscription_problems(reader name, target rowbell.subscriptions)
@@ -77,6 +99,13 @@ begin
     return query select 'template cannot send deletes', 'error'::rowbell.severity,
                         rowbell.template_delete_problems(target), null;
   end if;
+  if target.settings @> '{"format": "debezium", "tombstones": true}' and not target.settings ? 'key' then
+    return query
+      select 'tombstones hit other rows', 'error'::rowbell.severity,
+             'the key of the format debezium is only an id, so a tombstone can remove the messages of ' || sharers,
+             'Put {aggregate} in the topic, or use the key {aggregate}/{key}'
+        from rowbell.short_key_sharers(target) as sharers where sharers is not null;
+  end if;
   if target.kind = 'index' and target.settings ? 'joined' then
     return query
       select distinct 'index cannot work', 'error'::rowbell.severity, doubt, null
@@ -93,4 +122,7 @@ create or replace function rowbell.problems_basis(target rowbell.subscriptions) 
 language sql stable
 return row(rowbell.reader_options(target), (target).customer is null, (target).changed_by,
            (target).settings -> 'include', (target).settings -> 'kept_columns', (target).settings -> 'body',
-           (target).settings -> 'bodies')::text;
+           (target).settings -> 'bodies',
+           case when (target).settings -> 'tombstones' = 'true'
+                then row((target).settings -> 'format', (target).settings -> 'topic', (target).settings ? 'key')::text
+           end)::text;

@@ -28,7 +28,8 @@ select s.kind, rowbell.subscription_settings(s.name)::text as settings,
        coalesce(g.scope, s.scope) as scope, s.scope as subscription_scope, g.scope not in (s.scope, '*') as is_foreign,
        rowbell.url_visible(rowbell.subscription_settings(s.name)) as url_visible,
        has_function_privilege(to_regrole(quote_ident(s.owner))::oid, 'rowbell.administer()', 'execute') as of_operator,
-       rowbell.subscription_settings(s.name) ?| '{body,bodies}' as has_template, s.customer is not null as of_customer
+       rowbell.subscription_settings(s.name) ?| '{body,bodies}' as has_template, s.customer is not null as of_customer,
+       array_to_string(s.types, ' ') as patterns
   from rowbell.subscriptions s
  cross join (select case @scope::text when '*' then '*' else rowbell.scope_of(@scope::text) end as scope) g
  where s.name = @name;

@@ -9,18 +9,18 @@
 constexpr int ANSWER_LASTS_MS = 10'000; // a topic's policy can change at any time
 static const char POLICY[] = "cleanup.policy";
 
-static bool is_uncompacted(const struct kafka_producer *producer, const char *topic) {
-    return json_object_object_get_ex(producer->uncompacted, topic, nullptr);
+static bool may_send(const struct kafka_producer *producer, const struct broker_message *message) {
+    return !message->shares_key || json_object_object_get_ex(producer->uncompacted, message->topic, nullptr);
 }
 
-// Asks about the batch's other topics. Returns the queue that gets the answer, or NULL if there are none.
+// Asks about the topics of the other messages. Returns the queue that gets the answer, or NULL if there are none.
 static rd_kafka_queue_t *ask(struct kafka_producer *producer, const struct broker_batch *batch) {
     auto topics = (rd_kafka_ConfigResource_t **)memory_resize(nullptr, batch->count, sizeof(void *));
     json_object *asked = json_object_new_object();
     size_t count = 0;
     for (size_t i = 0; i < batch->count; i++) {
         const char *topic = batch->messages[i]->topic;
-        if (!is_uncompacted(producer, topic) && !json_object_object_get_ex(asked, topic, nullptr)) {
+        if (!may_send(producer, batch->messages[i]) && !json_object_object_get_ex(asked, topic, nullptr)) {
             json_object_object_add(asked, topic, nullptr);
             topics[count] = rd_kafka_ConfigResource_new(RD_KAFKA_RESOURCE_TOPIC, topic);
             rd_kafka_ConfigResource_set_config(topics[count++], POLICY, ""); // the answer has only this setting
@@ -95,7 +95,7 @@ static void judge(struct kafka_producer *producer, struct broker_batch *batch, c
     struct broker_fault fault;
     explain(&fault, topic, code, policy);
     for (size_t i = 0; i < batch->count; i++) {
-        if (strcmp(batch->messages[i]->topic, topic) == 0) {
+        if (batch->messages[i]->shares_key && strcmp(batch->messages[i]->topic, topic) == 0) {
             broker_message_blame_destination(batch->messages[i], &fault);
         }
     }
@@ -114,7 +114,7 @@ static void read_answer(struct kafka_producer *producer, struct broker_batch *ba
     }
     for (size_t i = 0; i < batch->count; i++) { // the topics that the answer leaves out
         const struct broker_message *message = batch->messages[i];
-        if (message->result == BROKER_OPEN && !is_uncompacted(producer, message->topic)) {
+        if (message->result == BROKER_OPEN && !may_send(producer, message)) {
             judge(producer, batch, message->topic, rd_kafka_event_error(answer), nullptr);
         }
     }

@@ -209,7 +209,7 @@ static bool settle(struct kafka_producer *producer, struct broker_batch *batch, 
 // A tombstone follows its delete only after that is stored, and the job needs both.
 [[nodiscard]] static bool kafka_publish(void *client, struct broker_batch *batch) {
     kafka_producer_begin(client);
-    if (batch->target->shares_keys && !kafka_compaction_check(client, batch)) {
+    if (!kafka_compaction_check(client, batch)) {
         return false;
     }
     struct messages all = {.list = batch->messages, .count = batch->count};

@@ -13,6 +13,6 @@ with written as materialized (select w.id from rowbell.subscriptions_written(@sn
  where s.kind = any(@kinds::text[]) and not ((select rowbell.is_copy()) and rowbell.leaves_database(s.kind, s.settings))
 union all
 select w.id, null, null, null, null, null, null, null, null, null, null, null, null, null, null, null, null, null,
-       null
+       null, null
   from written w
  where (select true from rowbell.subscriptions s where s.id = w.id) is null;

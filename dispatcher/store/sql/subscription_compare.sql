@@ -7,7 +7,7 @@
 -- Rows: id, name, kind, state, ordered, settings, secrets (JSON array), version, milliseconds that its endpoint still
 -- asked to be left alone, milliseconds since it fails (-1: it does not), milliseconds since its last attempt ended (-1:
 -- none), seal_id, the installation's id, owner, scope, order_by_scope, a hash of its customer (0: none), whether it
--- is a broker of an operator, its url_key.sql; name is NULL when the subscription is gone.
+-- is a broker of an operator, a broker's types, its url_key.sql; name is NULL when the subscription is gone.
 -- Locks: none. Index: none; subscriptions is read whole.
 \ir subscription_row.sql
   from rowbell.subscriptions s
@@ -22,5 +22,5 @@
         or s.kind = 'broker' and s.settings ->> 'url' ilike 'http%' and not s.settings ? 'user')
 union all
 select gone.id, null, null, null, null, null, null, null, null, null, null, null, null, null, null, null, null, null,
-       null
+       null, null
   from (select unnest(@known_ids::int[]) except select s.id from rowbell.subscriptions s) gone(id);

@@ -12,4 +12,5 @@ select s.id, s.name, s.kind, s.state, s.ordered, s.settings::text, to_json(s.sec
        -- As rowbell.is_operator, which a dispatcher may not call.
        s.kind = 'broker'
          and has_function_privilege(to_regrole(quote_ident(s.owner))::oid, 'rowbell.administer()', 'execute') is true,
+       case when s.kind = 'broker' then array_to_string(s.types, ' ') end,
 \ir url_key.sql

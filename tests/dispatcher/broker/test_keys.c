@@ -1,6 +1,8 @@
 // The option key. kafka/sink.test.mjs has partitions and compaction, which need a real Kafka.
 #include "common/broker/broker_message.h"
 #include "tests/dispatcher/broker/world.h"
+#include <stdlib.h>
+#include <string.h>
 
 // No dispatcher runs, so nothing connects to it.
 #define ADD_TO_KAFKA(...) expect_status(RUN("subscription", "add", "kafka", "bus", "127.0.0.1:1", __VA_ARGS__), 0)
@@ -91,13 +93,80 @@ START_TEST(sql_and_dispatchers_agree_on_the_keys_that_name_the_subject) {
 }
 
 START_TEST(the_short_key_has_no_tombstones_in_a_topic_of_several_tables) {
+    sql_run(conn,
+            "create schema billing create table bills (id int primary key) create table payers (id int primary key);"
+            "create schema t1 create table notes (id int primary key);"
+            "select rowbell.publish('billing.bills', name => 'billing.bills'),"
+            "       rowbell.publish('billing.payers', name => 'billing.payers'),"
+            "       rowbell.publish_table('t1.notes', '{\"schema_scope\": true}')");
     ADD_TO_KAFKA("--type", "posts.*", "--tombstones", "--format", "debezium", "--topic", "shared");
-    expect_status(RUN("subscription", "set", "bus", "--type", "posts.*", "--type", "order.*"), 2);
-    expect_text(err, "other tables' rows");
-    expect_status(RUN("subscription", "set", "bus", "--type", "*"), 2);
-    expect_text(err, "other tables' rows");
-    expect_status(RUN("subscription", "set", "bus", "--type", "*", "--key", "{aggregate}/{key}"), 0);
+    static const struct {
+        const char *type, *topic, *sharers;
+    } cases[] = {
+        {"*", "shared", "other tables' rows"},         {"*.delete", "shared", "other tables' rows"},
+        {"billing.*", "shared", "other tables' rows"}, {"billing.*", "{table}", nullptr},
+        {"notes.*", "{table}", "other tenants' rows"}, {"notes.*", "{scope}", nullptr},
+        {"order.*", "{table}", "other aggregates"},    {"*", "{aggregate}", nullptr},
+    };
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        expect_status(RUN("subscription", "set", "bus", "--type", cases[i].type, "--topic", cases[i].topic),
+                      cases[i].sharers ? 2 : 0);
+        if (cases[i].sharers) {
+            expect_text(err, cases[i].sharers);
+        }
+    }
+    expect_status(RUN("subscription", "set", "bus", "--topic", "shared"), 2);
+    expect_status(RUN("subscription", "set", "bus", "--topic", "shared", "--key", "{aggregate}/{key}"), 0);
+    expect_status(RUN("subscription", "set", "bus", "--unset", "key"), 2);
     expect_status(RUN("subscription", "set", "bus", "--unset", "key,topic"), 0);
+
+    static const char found[] = "select count(*) from rowbell.doctor() d where d::text ~ 'tombstones hit other rows'";
+    expect_sql(found, "0");
+    sql_run(conn, "update rowbell.subscriptions set settings = settings || '{\"topic\": \"old\"}' where name = 'bus'");
+    expect_sql(found, "1");
+}
+
+START_TEST(the_short_key_is_shared_unless_the_topic_or_the_subscription_tells_the_table_and_the_tenant) {
+    static const struct {
+        const char *types, *topic, *type, *subject, *subscription_scope;
+        bool is_shared;
+    } cases[] = {
+        {"*", "a.{aggregate}", "notes.create", "t1.notes/7", nullptr, false},
+        {"*", "a.{table}", "posts.create", "posts/7", nullptr, false},
+        {"posts.create posts.delete", "a", "posts.create", "posts/7", nullptr, false},
+        {"order.*", "a", "order.paid", "Order/7", nullptr, false},
+        {"posts.* posts2.*", "a", "posts.create", "posts/7", nullptr, true},
+        {"*.delete", "a", "posts.delete", "posts/7", nullptr, true},
+        {"billing.*", "a", "billing.bills.create", "billing.bills/7", nullptr, true},
+        {"notes.*", "a.{table}", "notes.create", "t1.notes/7", nullptr, true},
+        {"notes.*", "a.{scope}", "notes.create", "t1.notes/7", nullptr, false},
+        {"notes.*", "a", "notes.create", "t1.notes/7", "t1", false},
+    };
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        struct broker_target target = {
+            .topic = cases[i].topic, .types = strdup(cases[i].types), .values = {.format = "debezium"}};
+        struct webhook_event event = {.type = cases[i].type,
+                                      .subject = cases[i].subject,
+                                      .subscription_scope = cases[i].subscription_scope,
+                                      .data = "{}"};
+        struct broker_message message;
+        broker_message_init(&message, &target, &event, 1);
+        ck_assert_msg(message.shares_key == cases[i].is_shared, "case %zu", i);
+        broker_message_close(&message);
+        free(target.types);
+    }
+}
+
+START_TEST(the_short_key_of_several_tables_is_not_sent_to_a_kafka_that_does_not_tell_its_policy) {
+    server_start(BROKER_KAFKA, nullptr);
+    ADD("--type", "order.*", "--type", "posts.*", "--format", "debezium", "--topic", "rowbell.order");
+    start_fleet();
+    sql_run(conn, "select rowbell.record('order.paid', 'order/7')");
+    wait_error("cleanup.policy");
+    expect_status(RUN("subscription", "set", "bus", "--type", "order.*"), 0);
+    wait_delivered();
+    expect_sql("select string_agg(distinct key, ' ') from got", "7");
+    expect_status(RUN("subscription", "test", "bus", LOOPBACK), 0);
 }
 
 void keys_tests(Suite *suite) {
@@ -107,4 +176,6 @@ void keys_tests(Suite *suite) {
     add_long_test(tcase, a_shared_key_is_not_sent_to_a_kafka_that_does_not_tell_its_policy);
     add_long_test(tcase, sql_and_dispatchers_agree_on_the_keys_that_name_the_subject);
     add_long_test(tcase, the_short_key_has_no_tombstones_in_a_topic_of_several_tables);
+    add_long_test(tcase, the_short_key_is_shared_unless_the_topic_or_the_subscription_tells_the_table_and_the_tenant);
+    add_long_test(tcase, the_short_key_of_several_tables_is_not_sent_to_a_kafka_that_does_not_tell_its_policy);
 }
