@@ -16,9 +16,8 @@ export interface Change {
   readonly op: "create" | "update" | "delete";
 }
 
-/** The gateway's reasons, and three of this library: `position_unknown` (the connection ended before it said where it
- *  began), `tab_missed` (this tab slept while another one received, or has joined it with another `lastEventId`) and
- *  `access_changed` (the user has other scopes than at the last connection). */
+/** The gateway's reasons, and two of this library: `position_unknown` (the connection ended before it said where it
+ *  began) and `tab_missed` (this tab slept while another one received, or has joined it with another `lastEventId`). */
 export type ResetReason =
   | "history_expired"
   | "id_unreadable"
@@ -26,9 +25,9 @@ export type ResetReason =
   | "replay_limit"
   | "stream_rewound"
   | "stream_damaged"
+  | "access_changed"
   | "position_unknown"
   | "tab_missed"
-  | "access_changed"
   | (string & {});
 
 export interface Options {

@@ -64,7 +64,8 @@ static void print_json(const struct sse_event *event) {
 
 static void on_event(void *arg, const struct sse_event *event) {
     struct tail *tail = arg;
-    bool only_position = strcmp(event->type, "ping") == 0 && !strstr(buffer_cstr(&tail->url), "ping=");
+    bool only_position = strcmp(event->type, "bookmark") == 0 ||
+                         (strcmp(event->type, "ping") == 0 && !strstr(buffer_cstr(&tail->url), "ping="));
     if (only_position || (tail->wanted > 0 && tail->seen >= tail->wanted)) {
         return;
     }

@@ -182,17 +182,40 @@ uint64_t grant_rule_digest(const struct grant_rule *rule) {
     return entry_digest(grant_rule_names[rule->kind], rule->scope, &rule->subject);
 }
 
-uint64_t grant_access_digest(const struct grant *grant) {
-    uint64_t sum = grant->every_scope ? entry_digest("every scope", nullptr, nullptr) : 0;
+static uint64_t scopes_digest(const struct grant *grant) {
+    if (grant->every_scope) {
+        return entry_digest("every scope", nullptr, nullptr);
+    }
+    uint64_t sum = 0;
     for (size_t at = 0; at < grant->scopes_size; at += strlen(grant->scopes + at) + 1) {
         sum += entry_digest("scope", grant->scopes + at, nullptr);
     }
-    for (const struct grant_rule *rule = grant->rules; rule && rule < grant->rules + grant->rule_count; rule++) {
-        sum += rule->kind == RULE_SUBJECT ? 0 : grant_rule_digest(rule);
+    return sum;
+}
+
+static uint64_t tables_digest(const struct event_filter *tables) {
+    uint64_t sum = tables ? entry_digest("some tables", nullptr, nullptr) : 0;
+    for (size_t i = 0; tables && i < tables->count; i++) {
+        sum += entry_digest("table", "", &tables->entries[i]);
     }
-    sum += grant->tables ? entry_digest("some tables", nullptr, nullptr) : 0;
-    for (size_t i = 0; grant->tables && i < grant->tables->count; i++) {
-        sum += entry_digest("table", "", &grant->tables->entries[i]);
+    return sum;
+}
+
+uint64_t grant_access_digest(const struct grant *grant) {
+    uint64_t sum = scopes_digest(grant) + tables_digest(grant->tables);
+    for (size_t i = 0; i < grant->rule_count; i++) {
+        sum += grant->rules[i].kind == RULE_SUBJECT ? 0 : grant_rule_digest(&grant->rules[i]);
+    }
+    return sum;
+}
+
+uint64_t grant_filtered_digest(const struct grant *grant, const struct event_filter *filter) {
+    uint64_t sum = scopes_digest(grant) + tables_digest(grant->tables ? filter : nullptr);
+    for (size_t i = 0; i < grant->rule_count; i++) {
+        const struct grant_rule *rule = &grant->rules[i];
+        struct event_address rows = {.table = rule->subject.table,
+                                     .key = rule->kind == RULE_SUBJECT ? rule->subject.key : nullptr};
+        sum += event_filter_holds(filter, &rows) ? grant_rule_digest(rule) : 0;
     }
     return sum;
 }

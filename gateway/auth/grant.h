@@ -52,6 +52,9 @@ void grant_narrow_filter(const struct grant *grant, struct event_filter **filter
 // A digest of what the grant shows, whatever the order of its entries. Grants of single rows are left out, because a
 // page gets others whenever it follows other rows. It compares their digests one by one.
 uint64_t grant_access_digest(const struct grant *grant);
+// A digest of what the grant shows through a filter that grant_narrow_filter has narrowed. It has the grants of single
+// rows too, and leaves out the rules and tables that the filter hides.
+uint64_t grant_filtered_digest(const struct grant *grant, const struct event_filter *filter);
 uint64_t grant_rule_digest(const struct grant_rule *rule);
 // kind says whether text is a user's id or a credential, so that the two cannot collide.
 void grant_set_subject(struct grant *grant, const char *kind, const char *text);

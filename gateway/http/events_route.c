@@ -140,8 +140,8 @@ static void respond_and_close(const struct route_request *route, const char *obs
         metric_add(METRIC_STREAM_REFUSED, obstacle, nullptr, 1);
     }
     if (!is_head(route)) {
-        subscribers_append_refusal(route->routes->sockets.subscribers, text, needs_position(route, obstacle),
-                                   ((const struct events_request *)route)->stream.control);
+        subscribers_append_refusal(route->routes->sockets.subscribers, text,
+                                   &((const struct events_request *)route)->stream, needs_position(route, obstacle));
     }
     uv_tcp_t *tcp = http_exchange_take(route->auth.exchange);
     // A new connection's send buffer is empty. If the write still fails, the client reconnects.
@@ -173,6 +173,10 @@ static void on_auth(struct auth_request *auth, const struct auth_answer *answer)
     const char *obstacle = answer->verdict == AUTH_ADMITTED ? find_obstacle(routes) : "auth";
     routes->streams_in_auth--;
     admission_give_back(routes->admission, &request->route.place);
+    if (answer->verdict == AUTH_ADMITTED) {
+        request->stream.grant = answer->grant;
+        grant_narrow_filter(answer->grant, &request->stream.filter);
+    }
     if (answer->verdict == AUTH_REFUSED) {
         log_debug("stream_refused", LOG_INT("status", answer->status), LOG_TEXT("problem", answer->problem));
         route_fail(&request->route, answer->status, answer->problem);
@@ -181,8 +185,6 @@ static void on_auth(struct auth_request *auth, const struct auth_answer *answer)
         respond_and_close(&request->route, obstacle);
     } else {
         request->stream.head = stream_head(&request->route);
-        request->stream.grant = answer->grant;
-        grant_narrow_filter(answer->grant, &request->stream.filter);
         stream_socket_open(&routes->sockets, http_exchange_take(auth->exchange), &request->stream, ticket);
         request->stream.filter = nullptr;
     }

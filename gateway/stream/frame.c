@@ -149,3 +149,7 @@ void frame_append_reset(struct buffer *buffer, int64_t position, const char *rea
     buffer_format(buffer, "event: reset\ndata: {\"reason\":\"%s\"}\n", reason);
     frame_append_id(buffer, position);
 }
+
+void frame_append_bookmark(struct buffer *buffer, int64_t position, uint64_t access) {
+    buffer_format(buffer, "event: bookmark\ndata: {}\nid: %" PRId64 "-%016" PRIx64 "\n\n", position, access);
+}

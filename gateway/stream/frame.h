@@ -31,6 +31,9 @@ void frame_append_retry(struct buffer *buffer, unsigned long retry_ms);   // bef
 void frame_append_position(struct buffer *buffer, int64_t position, unsigned behind_seconds);
 void frame_append_id(struct buffer *buffer, int64_t position); // moves it without an event, in the other clients
 void frame_append_reset(struct buffer *buffer, int64_t position, const char *reason);
+// An event whose id is the position and a digest of the client's rights. EventSource sends back the last id of any
+// event, so the gateway learns the former rights, while the events that a page listens to keep their plain positions.
+void frame_append_bookmark(struct buffer *buffer, int64_t position, uint64_t access);
 
 // The two pings of ?control=1. The first follows the replay, and has no id if position is 0. The second tells a script
 // the `retry:` field, which EventSource hides.

@@ -1,6 +1,10 @@
 #include "gateway/stream/resume.h"
 #include <assert.h>
 #include <stdckdint.h>
+#include <stdlib.h>
+#include <string.h>
+
+constexpr size_t ACCESS_DIGITS = 16;
 
 static const char *const reason_names[RESET_REASON_COUNT] = {
 #define REASON(id, name, meaning) name,
@@ -14,26 +18,39 @@ const char *reset_reason_name(enum reset_reason reason) {
 }
 
 struct resume_ask resume_ask_parse(const char *text) {
-    const struct resume_ask unreadable = {RESUME_ASK_UNREADABLE, 0};
+    const struct resume_ask unreadable = {.kind = RESUME_ASK_UNREADABLE};
     if (!text || text[0] == '\0' || (text[0] == '0' && text[1] == '\0')) {
-        return (struct resume_ask){RESUME_ASK_FRESH, 0};
+        return (struct resume_ask){.kind = RESUME_ASK_FRESH};
     }
-    if (text[0] == '0') {
+    if (text[0] < '1' || text[0] > '9') {
         return unreadable;
     }
     int64_t position = 0;
-    for (const char *c = text; *c != '\0'; c++) {
+    const char *end = text + strcspn(text, "-");
+    for (const char *c = text; c < end; c++) {
         if (*c < '0' || *c > '9' || ckd_mul(&position, position, 10) || ckd_add(&position, position, *c - '0')) {
             return unreadable;
         }
     }
-    return (struct resume_ask){RESUME_ASK_POSITION, position};
+    if (*end == '\0') {
+        return (struct resume_ask){.kind = RESUME_ASK_POSITION, .position = position};
+    }
+    const char *digest = end + 1;
+    if (strspn(digest, "0123456789abcdef") != ACCESS_DIGITS || digest[ACCESS_DIGITS] != '\0') {
+        return unreadable;
+    }
+    return (struct resume_ask){.kind = RESUME_ASK_POSITION,
+                               .position = position,
+                               .is_bookmark = true,
+                               .access = strtoull(digest, nullptr, 16)};
 }
 
 struct resume_ask resume_ask_newer(struct resume_ask a, struct resume_ask b) {
     static const int ranks[] = {[RESUME_ASK_FRESH] = 0, [RESUME_ASK_UNREADABLE] = 1, [RESUME_ASK_POSITION] = 2};
-    bool second = a.kind == b.kind ? b.position > a.position : ranks[b.kind] > ranks[a.kind];
-    return second ? b : a;
+    if (a.kind != b.kind) {
+        return ranks[b.kind] > ranks[a.kind] ? b : a;
+    }
+    return b.position > a.position || (b.position == a.position && b.is_bookmark) ? b : a;
 }
 
 static enum reset_reason reason_for_absence(int64_t position, int64_t oldest, int64_t newest) {

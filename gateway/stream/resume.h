@@ -8,12 +8,15 @@ enum resume_ask_kind { RESUME_ASK_FRESH, RESUME_ASK_POSITION, RESUME_ASK_UNREADA
 struct resume_ask {
     enum resume_ask_kind kind;
     int64_t position; // with RESUME_ASK_POSITION
+    bool is_bookmark;
+    uint64_t access; // of a bookmark: the digest of the rights with which the client reached the position
 };
 
 // text is untrusted. NULL, "" and "0" are fresh. A position is a decimal int64_t without a sign or a leading zero.
-// Everything else is unreadable.
+// A bookmark is a position, a dash and 16 lower-case hexadecimal digits. Everything else is unreadable.
 struct resume_ask resume_ask_parse(const char *text);
-// Chooses between two ids of one request. A position wins over an unreadable id, which wins over no id.
+// Chooses between two ids of one request. A position wins over an unreadable id, which wins over no id. At the same
+// position, a bookmark wins.
 struct resume_ask resume_ask_newer(struct resume_ask a, struct resume_ask b);
 
 enum reset_reason {

@@ -13,6 +13,9 @@
 //
 // A position tells when an event was made. So an id is that of an event that the client may see, or else a milestone
 // (G7).
+//
+// A position does not tell which rights it was reached with, and wider rights show changes that it has passed. A script
+// with ?control=1 compares the rights itself. Any other client with scopes gets bookmarks, and the gateway compares.
 #include "gateway/subscribers/subscriber.h"
 #include "common/base/log.h"
 #include "gateway/metrics.h"
@@ -84,7 +87,8 @@ static void subscriber_hold(struct subscriber *subscriber, const char *bytes, si
     subscriber->shared->port.hold(subscriber, bytes, length);
 }
 
-bool subscriber_send(struct subscriber *subscriber, const char *bytes, size_t length) {
+// Sends bytes that are not in the ring, after any held bytes. Returns false if that closed the subscriber.
+static bool subscriber_send(struct subscriber *subscriber, const char *bytes, size_t length) {
     ssize_t written = 0;
     if (subscriber->held_writes == 0 && length > 0) {
         written = subscriber->shared->port.write(subscriber, &(struct iovec){(char *)bytes, length}, 1);
@@ -95,6 +99,51 @@ bool subscriber_send(struct subscriber *subscriber, const char *bytes, size_t le
         subscriber_hold(subscriber, bytes + written, length - (size_t)written);
     }
     return subscriber->state != SUBSCRIBER_CLOSED;
+}
+
+// Returns the bookmark for an id, or nothing if the client gets none. The next call reuses the buffer.
+static const struct buffer *bookmark_at(const struct subscriber *subscriber, int64_t id) {
+    static struct buffer text;
+    buffer_clear(&text);
+    if (subscriber->bookmarks && id > 0) {
+        frame_append_bookmark(&text, id, subscriber->access);
+    }
+    return &text;
+}
+
+// Sends frames that have moved the client's id to subscriber->id, in one write with their bookmark.
+static bool subscriber_send_with_id(struct subscriber *subscriber, const struct buffer *frames) {
+    const struct buffer *bookmark = bookmark_at(subscriber, subscriber->id);
+    if (bookmark->length == 0) {
+        return subscriber_send(subscriber, frames->bytes, frames->length);
+    }
+    struct buffer text = {0};
+    buffer_append(&text, frames->bytes, frames->length);
+    buffer_append(&text, bookmark->bytes, bookmark->length);
+    bool is_open = subscriber_send(subscriber, text.bytes, text.length);
+    buffer_free(&text);
+    return is_open;
+}
+
+// Returns true if the heartbeat has an id. Without one, a page would find the last bookmark in a ping's lastEventId.
+static bool append_heartbeat(const struct subscriber *subscriber, struct buffer *text) {
+    bool has_id = subscriber->ping && subscriber->bookmarks && subscriber->id > 0;
+    if (has_id) {
+        frame_append_position(text, subscriber->id, subscriber->shared->behind_seconds);
+    } else {
+        frame_append_heartbeat(text, subscriber->ping, subscriber->shared->behind_seconds);
+    }
+    return has_id;
+}
+
+void subscriber_send_heartbeat(struct subscriber *subscriber) {
+    static struct buffer text; // kept from call to call
+    buffer_clear(&text);
+    if (append_heartbeat(subscriber, &text)) {
+        subscriber_send_with_id(subscriber, &text);
+    } else {
+        subscriber_send(subscriber, text.bytes, text.length);
+    }
 }
 
 void subscriber_advance_id(struct subscriber *subscriber, uint64_t end) {
@@ -109,7 +158,7 @@ void subscriber_advance_id(struct subscriber *subscriber, uint64_t end) {
     } else {
         frame_append_id(&text, subscriber->id);
     }
-    subscriber_send(subscriber, text.bytes, text.length);
+    subscriber_send_with_id(subscriber, &text);
     buffer_free(&text);
 }
 
@@ -136,14 +185,19 @@ static bool is_batch(const struct subscriber_shared *shared, const uint64_t *seq
 // Writes the first pending frames, as far as the socket takes them. Returns false if it is full or closed.
 static bool subscriber_write_frames(struct subscriber *subscriber, const uint64_t *sequences, unsigned count) {
     const struct subscriber_shared *shared = subscriber->shared;
-    struct iovec pieces[FRAMES_PER_WRITE];
+    struct iovec pieces[FRAMES_PER_WRITE + 1];
+    int64_t last = 0;
     for (unsigned i = 0; i < count; i++) {
         const struct frame *frame = ring_at(shared->ring, sequences[i]);
         pieces[i] = (struct iovec){(char *)frame->bytes, frame->length};
+        last = frame->position;
     }
-    struct iovec batch = {shared->batch.bytes, shared->batch.length};
-    ssize_t written = is_batch(shared, sequences, count) ? shared->port.write(subscriber, &batch, 1)
-                                                         : shared->port.write(subscriber, pieces, count);
+    const struct buffer *bookmark = bookmark_at(subscriber, last);
+    unsigned bookmarks = bookmark->length > 0;
+    pieces[count] = (struct iovec){bookmark->bytes, bookmark->length};
+    struct iovec batch[] = {{shared->batch.bytes, shared->batch.length}, pieces[count]};
+    ssize_t written = is_batch(shared, sequences, count) ? shared->port.write(subscriber, batch, 1 + bookmarks)
+                                                         : shared->port.write(subscriber, pieces, count + bookmarks);
     if (written < 0) {
         subscriber_close(subscriber, "client");
         return false;
@@ -156,9 +210,15 @@ static bool subscriber_write_frames(struct subscriber *subscriber, const uint64_
         if (left < pieces[i].iov_len) {
             // The socket is full. The port holds the rest of this frame; later frames stay in the ring.
             subscriber_hold(subscriber, (const char *)pieces[i].iov_base + left, pieces[i].iov_len - left);
+            bookmark = bookmark_at(subscriber, subscriber->id);
+            subscriber_send(subscriber, bookmark->bytes, bookmark->length);
             return false;
         }
         left -= pieces[i].iov_len;
+    }
+    if (left < bookmark->length) {
+        subscriber_hold(subscriber, bookmark->bytes + left, bookmark->length - left);
+        return false;
     }
     return true;
 }
@@ -290,7 +350,7 @@ static void subscriber_reset_from(struct subscriber *subscriber, enum reset_reas
     subscriber->id = MAX(newest_id(subscriber, ring_end(ring)), MIN(least, ring_head(ring)));
     metric_add(METRIC_STREAM_RESETS, reset_reason_name(reason), nullptr, 1);
     frame_append_reset(&text, subscriber->id, reset_reason_name(reason));
-    bool is_open = subscriber_send(subscriber, text.bytes, text.length);
+    bool is_open = subscriber_send_with_id(subscriber, &text);
     buffer_free(&text);
     if (is_open && subscriber->id == failed) {
         subscriber_go_live(subscriber, ring_head(ring), ring_end(ring)); // the same replay would fail again
@@ -322,7 +382,7 @@ static void on_replay(void *arg, const struct replay_answer *answer, const struc
         return;
     }
     subscriber->id = reached;
-    if (!subscriber_send(subscriber, answer->frames.bytes, answer->frames.length)) {
+    if (answer->frames.length > 0 && !subscriber_send_with_id(subscriber, &answer->frames)) {
         return;
     }
     uint64_t sequence;
@@ -351,7 +411,7 @@ static void subscriber_resume(struct subscriber *subscriber, int64_t position) {
     const struct subscriber_shared *shared = subscriber->shared;
     const struct ring *ring = shared->ring;
     uint64_t sequence;
-    subscriber->id = subscriber->position = position;
+    subscriber->position = position;
     if (position < ring_retained(ring) || !ring_find(ring, position, &sequence)) {
         metric_add(METRIC_STREAM_OPENED, "log", nullptr, 1);
         subscriber_join(subscriber);
@@ -369,32 +429,31 @@ static void subscriber_resume(struct subscriber *subscriber, int64_t position) {
 void subscriber_start(struct subscriber *subscriber, struct buffer *head, struct resume_ask ask) {
     const struct ring *ring = subscriber->shared->ring;
     unsigned behind_seconds = subscriber->shared->behind_seconds;
+    bool has_other_access = subscriber->bookmarks && ask.is_bookmark && ask.access != subscriber->access;
     frame_append_opening(head, subscriber->shared->retry_ms);
     if (ask.kind == RESUME_ASK_FRESH) {
         subscriber->id = newest_id(subscriber, ring_end(ring));
+    } else if (ask.kind == RESUME_ASK_POSITION && !has_other_access) {
+        subscriber->id = ask.position;
     }
     if (subscriber->control) {
         subscriber->owes_admission = true;
     } else if (ask.kind == RESUME_ASK_FRESH) {
         frame_append_position(head, subscriber->id, behind_seconds);
     } else if (behind_seconds > 0) {
-        frame_append_heartbeat(head, subscriber->ping, behind_seconds);
+        append_heartbeat(subscriber, head);
     }
-    if (!subscriber_send(subscriber, head->bytes, head->length)) {
+    if (!subscriber_send_with_id(subscriber, head)) {
         return;
     }
-    switch (ask.kind) {
-    case RESUME_ASK_FRESH:
+    if (ask.kind == RESUME_ASK_FRESH) {
         metric_add(METRIC_STREAM_OPENED, "fresh", nullptr, 1);
         subscriber_begin_at_id(subscriber);
-        break;
-    case RESUME_ASK_UNREADABLE:
+    } else if (ask.kind == RESUME_ASK_UNREADABLE || has_other_access) {
         metric_add(METRIC_STREAM_OPENED, "ring", nullptr, 1);
-        subscriber_reset(subscriber, RESET_ID_UNREADABLE);
-        break;
-    case RESUME_ASK_POSITION:
+        subscriber_reset(subscriber, has_other_access ? RESET_ACCESS_CHANGED : RESET_ID_UNREADABLE);
+    } else {
         subscriber_resume(subscriber, ask.position);
-        break;
     }
 }
 

@@ -23,12 +23,13 @@ struct subscriber {
     int64_t id;      // the last one that the client has; `position` may be that of an event that it must not see
     uint64_t cursor; // a sequence of the ring
     uint64_t beat_due_ms;
-    uint64_t access; // with `control`: grant_access_digest
+    uint64_t access; // with `control`: grant_access_digest; with `bookmarks`: grant_filtered_digest
     uint32_t pending;
     uint32_t beats; // since its last heartbeat
     uint16_t held_writes;
     uint8_t state;
     bool ping : 1, control : 1;
+    bool bookmarks : 1;                   // each write that moves its id ends with a bookmark
     bool owes_admission : 1;              // the ping of ?control=1 that follows the replay
     bool has_granted_tables : 1;          // so `filter` is a part of its rights
     bool by_row : 1;                      // its filter has only rows, so it is in the row index
@@ -78,8 +79,7 @@ void subscriber_offer_visible(struct subscriber *subscriber, const uint64_t *seq
 // More frames came after the position `offered` than the ring holds. They are read from the log.
 void subscriber_overrun(struct subscriber *subscriber, int64_t offered);
 void subscriber_reset(struct subscriber *subscriber, enum reset_reason reason);
-// Sends bytes that are not in the ring, after any held bytes. Returns false if that closed the subscriber.
-bool subscriber_send(struct subscriber *subscriber, const char *bytes, size_t length);
+void subscriber_send_heartbeat(struct subscriber *subscriber);
 // Moves the id of a client that is up to date towards the sequence `end`, up to which every subscriber was offered.
 void subscriber_advance_id(struct subscriber *subscriber, uint64_t end);
 // Tells the client when to reconnect, if its socket has room, and closes.

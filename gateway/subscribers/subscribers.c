@@ -180,6 +180,10 @@ static struct scope_rights *row_rights_new(struct subscribers *subscribers, cons
     return scope_rights_new(subscribers->row_scopes, grant->open ? &everything : grant, member);
 }
 
+static bool gets_bookmarks(const struct subscribers *subscribers, const struct subscriber_request *request) {
+    return subscribers->options.scoped && !request->control;
+}
+
 void subscribers_open(struct subscribers *subscribers, struct subscriber *subscriber,
                       const struct subscriber_request *request, uint64_t now_ms) {
     const struct grant *grant = request->grant;
@@ -195,7 +199,8 @@ void subscribers_open(struct subscribers *subscribers, struct subscriber *subscr
         .state = SUBSCRIBER_JOINING,
         .ping = request->ping,
         .control = request->control,
-        .access = request->control ? grant_access_digest(grant) : 0,
+        .bookmarks = gets_bookmarks(subscribers, request),
+        .access = request->control ? grant_access_digest(grant) : grant_filtered_digest(grant, request->filter),
         .beat_due_ms = now_ms + subscribers->beat_ms,
     };
     if (grant->end_ms > 0 && grant->end_ms < subscribers->grant_scan_due_ms) {
@@ -246,13 +251,6 @@ void subscribers_rewound(struct subscribers *subscribers, int64_t held, enum res
 
 // ---- time
 
-static void send_heartbeat(struct subscriber *subscriber) {
-    static struct buffer text; // kept from call to call
-    buffer_clear(&text);
-    frame_append_heartbeat(&text, subscriber->ping, subscriber->shared->behind_seconds);
-    subscriber_send(subscriber, text.bytes, text.length);
-}
-
 void subscribers_set_lag(struct subscribers *subscribers, double seconds) {
     bool was_behind = subscribers->shared.behind_seconds > 0, is_behind = seconds > STREAM_BEHIND_SECONDS;
     subscribers->shared.behind_seconds = is_behind ? (unsigned)MIN(seconds + 0.5, INT32_MAX) : 0;
@@ -267,7 +265,7 @@ void subscribers_set_lag(struct subscribers *subscribers, double seconds) {
     struct subscriber *subscriber, *following;
     DL_FOREACH_SAFE(subscribers->list, subscriber, following) {
         if (subscriber->ping) {
-            send_heartbeat(subscriber);
+            subscriber_send_heartbeat(subscriber);
         }
     }
 }
@@ -282,7 +280,7 @@ static void send_heartbeats(struct subscribers *subscribers, uint64_t now) {
         subscriber->beats = (subscriber->beats + 1) % subscribers->beats_per_heartbeat;
         DL_APPEND(subscribers->list, subscriber);
         if (subscriber->held_writes == 0 && (subscriber->beats == 0 || (subscriber->control && subscriber->ping))) {
-            send_heartbeat(subscriber);
+            subscriber_send_heartbeat(subscriber);
         }
     }
 }
@@ -391,13 +389,16 @@ static void append_retry(void *set, struct buffer *text, bool with_ping) {
     }
 }
 
-void subscribers_append_refusal(struct subscribers *subscribers, struct buffer *text, bool with_position,
-                                bool control) {
-    append_retry(subscribers, text, control);
+void subscribers_append_refusal(struct subscribers *subscribers, struct buffer *text,
+                                const struct subscriber_request *request, bool with_position) {
+    append_retry(subscribers, text, request->control);
     if (with_position) {
         const struct ring *ring = subscribers->shared.ring;
         int64_t position = subscribers->options.scoped ? ring_milestone(ring, ring_head(ring)) : ring_head(ring);
         frame_append_position(text, position, subscribers->shared.behind_seconds);
+        if (position > 0 && gets_bookmarks(subscribers, request)) {
+            frame_append_bookmark(text, position, grant_filtered_digest(request->grant, request->filter));
+        }
     }
 }
 

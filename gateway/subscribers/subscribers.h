@@ -45,7 +45,9 @@ void subscribers_set_lag(struct subscribers *subscribers, double seconds);
 void subscribers_set_outage(struct subscribers *subscribers, bool on, uint64_t now_ms);
 bool subscribers_have_outage(const struct subscribers *subscribers);
 // Appends what a client gets in place of a stream: when to come back and, if asked, the position to resume from.
-void subscribers_append_refusal(struct subscribers *subscribers, struct buffer *text, bool with_position, bool control);
+// Only then does the request need its grant. It keeps its filter.
+void subscribers_append_refusal(struct subscribers *subscribers, struct buffer *text,
+                                const struct subscriber_request *request, bool with_position);
 
 void subscribers_open(struct subscribers *subscribers, struct subscriber *subscriber,
                       const struct subscriber_request *request, uint64_t now_ms);

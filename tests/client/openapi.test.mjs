@@ -45,14 +45,17 @@ async function clientGenerate(api, directory) {
     return (await import(`${directory}/client.mjs`)).default;
 }
 
-// Returns the fields of the first named event, or undefined if the stream ends first.
-async function firstEvent(stream) {
+// Returns the fields of the named events up to the first that is no bookmark, or nothing if the stream ends first.
+async function firstEvents(stream) {
     let text = '';
     for await (const piece of stream.pipeThrough(new TextDecoderStream())) {
         text += piece;
-        const block = text.split('\n\n').slice(0, -1).find((lines) => /^event: /m.test(lines));
-        if (block) return Object.fromEntries([...block.matchAll(/^(\w+): (.*)$/gm)].map((match) => match.slice(1)));
+        const blocks = text.split('\n\n').slice(0, -1).filter((lines) => /^event: /m.test(lines));
+        const events = blocks.map((block) => Object.fromEntries([...block.matchAll(/^(\w+): (.*)$/gm)].map((match) => match.slice(1))));
+        const last = events.findIndex(({ event }) => event !== 'bookmark');
+        if (last >= 0) return events.slice(0, last + 1);
     }
+    return [];
 }
 
 test('/openapi.json matches what a live gateway answers to a generated client', { timeout: 300_000 }, async (t) => {
@@ -80,14 +83,14 @@ test('/openapi.json matches what a live gateway answers to a generated client', 
         let described = api.paths[path].get.responses[status];
         if (described.$ref) described = api.components.responses[described.$ref.split('/').at(-1)];
         for (const [name, { schema }] of Object.entries(described.headers ?? {})) conforms(schema, response.headers.get(name));
-        const body = data instanceof ReadableStream ? [await firstEvent(data)].filter(Boolean) : (data ?? error);
+        const body = data instanceof ReadableStream ? await firstEvents(data) : (data ?? error);
         conforms(described.content[response.headers.get('content-type').split(';')[0]].schema, body);
         return body;
     }
     // A gateway that is not ready yet closes the stream without an event.
     async function event(schema, position) {
         for (;;) {
-            const [first] = await check('/events', 200, client.events(position));
+            const first = (await check('/events', 200, client.events(position))).at(-1);
             if (!first) continue;
             conforms(schema, first);
             conforms(schema.properties.data.contentSchema, JSON.parse(first.data));

@@ -62,10 +62,13 @@ static void check_host(const char *host) {
 }
 
 static void check_position(const char *text) {
-    char again[32];
+    char again[48];
     struct resume_ask ask = resume_ask_parse(text);
     if (ask.kind == RESUME_ASK_POSITION) {
-        snprintf(again, sizeof again, "%" PRId64, ask.position);
+        int length = snprintf(again, sizeof again, "%" PRId64, ask.position);
+        if (ask.is_bookmark) {
+            snprintf(again + length, sizeof again - (size_t)length, "-%016" PRIx64, ask.access);
+        }
         require(ask.position > 0 && strcmp(again, text) == 0);
     } else {
         require((ask.kind == RESUME_ASK_FRESH) == (strcmp(text, "") == 0 || strcmp(text, "0") == 0));

@@ -82,7 +82,7 @@ struct client {
 static struct client client_open(int64_t position) {
     int ends[2];
     struct buffer head = {0};
-    struct resume_ask ask = {position ? RESUME_ASK_POSITION : RESUME_ASK_FRESH, position};
+    struct resume_ask ask = {.kind = position ? RESUME_ASK_POSITION : RESUME_ASK_FRESH, .position = position};
     ck_assert_int_eq(socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0, ends), 0);
     uv_tcp_t *socket = calloc(1, sizeof *socket);
     uv_tcp_init(&loop, socket);

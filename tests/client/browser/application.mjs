@@ -24,6 +24,13 @@ const pageOf = (key, share, library) => `<!doctype html><script type="module">
   });
 </script>`;
 
+const plainPageOf = key => `<!doctype html><script>
+  const events = new EventSource('/events?subject=posts/${key}');
+  for (const type of ['ping', 'reset']) {
+    events.addEventListener(type, ({ data }) => fetch('/tell?' + encodeURIComponent('${key} ' + (JSON.parse(data).reason ?? type))));
+  }
+</script>`;
+
 // The table posts must have the scope `tenant`, or none.
 export async function applicationStart() {
   const application = { scopes: ['acme'], told: new Set(), streams: new Set() };
@@ -50,6 +57,7 @@ export async function applicationStart() {
     if (pathname === '/access') return send('application/json', JSON.stringify({ scopes: application.scopes }));
     if (pathname === '/tell') application.told.add(argument);
     const [, kind, key] = pathname.split('/');
+    if (kind === 'plain') return send('text/html', plainPageOf(key));
     send('text/html', key ? pageOf(key, kind !== 'alone' && '"ada"', kind === 'released' ? '/released.js' : '/rowbell.js') : '<p>No stream');
   });
   await once(server.listen(0, '127.0.0.1').unref(), 'listening');
@@ -101,4 +109,20 @@ export async function playNavigation(application, tabOpen, name) {
   await hasStreams(0);
   assert.deepEqual([...application.told].filter(what => /unauthenticated|cors/.test(what) && what.startsWith(name)), []);
   return application.told.has(`${left} was cached`);
+}
+
+// The browser's own EventSource sends the bookmark back, although the page does not listen to it.
+export async function playNewScope(application, tabOpen, key) {
+  const { scopes } = application, tab = await tabOpen();
+  application.passesPosition = true;
+  try {
+    await tab.evaluate(`(setTimeout(() => { location.href = '${application.origin}/plain/${key}' }), '')`);
+    await application.tells(key, 'ping');
+    application.scopes = [...scopes, key];
+    application.endStreams();
+    await application.tells(key, 'access_changed');
+  } finally {
+    Object.assign(application, { scopes, passesPosition: false });
+    await tab.close();
+  }
 }

@@ -6,8 +6,8 @@ import { after, before, test } from 'node:test';
 import { isInHistory, LAST, releaseOf } from '../../release/upgrade/releases.mjs';
 import { chromiumStart } from '../../support/chromium.mjs';
 import { daemonStart, databaseMake, everythingStop, psql } from '../../support/harness.mjs';
-import { SLOW } from '../../support/long.mjs';
-import { applicationStart, playNavigation } from './application.mjs';
+import { LONG, SLOW } from '../../support/long.mjs';
+import { applicationStart, playNavigation, playNewScope } from './application.mjs';
 
 const OPTIONS = { timeout: 300_000 };
 let application, browser;
@@ -83,6 +83,10 @@ test('a change between two connections arrives, although the proxy drops Last-Ev
   await (await newUser(t)).pageOpen('proxied');
   application.endStreams();
   await change('proxied', 'second');
+});
+
+test('a plain EventSource is reset when its user has gained a scope', { ...OPTIONS, ...LONG }, async t => {
+  await playNewScope(application, (await newUser(t)).tabOpen, 'plain');
 });
 
 async function assertStaysLive(t, release, streams) {

@@ -2,6 +2,7 @@
 #include "common/rules/stream.h"
 #include "tests/gateway/sim/model_log.h"
 #include "tests/support/sim.h"
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -34,6 +35,9 @@ static bool has_cause(const struct story *story, const char *frame) {
     if (strstr(frame, "id_unreadable")) {
         return story->sent_garbage;
     }
+    if (strstr(frame, "access_changed")) {
+        return story->owed_reset;
+    }
     int64_t position = story->id;
     size_t missed = 0;
     bool lost = false;
@@ -53,6 +57,14 @@ static void check_frame(struct story *story, const char *frame) {
         return;
     }
     int64_t position = strtoll(id + 4, nullptr, 10);
+    sim_require(!story->owed_reset || strstr(frame, "access_changed"), "other rights continue without a reset");
+    story->bookmark[0] = '\0';
+    if (strstr(frame, "event: bookmark")) {
+        sim_require(position == story->id, "a bookmark moves the position");
+        snprintf(story->bookmark, sizeof story->bookmark, "%s", id + 4);
+        story->bookmarked = story->rights;
+        return;
+    }
     int index = key ? (int)strtol(key + 7, nullptr, 10) : model_log.count - 1;
     while (!key && index > 0 && model_log.entries[index].entry.position != position &&
            !model_log_follows_milestone(index, position)) {
@@ -85,7 +97,7 @@ static void check_frame(struct story *story, const char *frame) {
     }
     story->id = position;
     story->last = index;
-    story->sent_garbage = false;
+    story->sent_garbage = story->owed_reset = false;
 }
 
 void story_receive(struct story *story, const char *bytes, size_t length) {

@@ -13,6 +13,10 @@ struct story {
     int64_t id;            // its Last-Event-ID
     int last;              // the entry at that id, or just before it if it is a milestone; or -1
     bool sent_garbage;     // as its Last-Event-ID
+    char bookmark[40];     // its Last-Event-ID, if that is a bookmark
+    unsigned rights;       // counts the changes of its grant
+    unsigned bookmarked;   // `rights` when it got that bookmark
+    bool owed_reset;       // it has connected with a bookmark of other rights
     struct buffer partial; // an incomplete frame
 };
 

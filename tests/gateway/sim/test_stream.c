@@ -111,17 +111,14 @@ static void client_connect(void *arg) {
         return;
     }
     struct buffer head = {0};
-    if (subscribers_have_outage(gateway->core.subscribers)) {
-        subscribers_append_refusal(gateway->core.subscribers, &head, story->last < 0, false);
-        story_receive(story, head.bytes, head.length);
-        buffer_free(&head);
-        sim_after(sim_between(20, 300), client_connect, client);
-        return;
-    }
     struct grant grant = {.open = !story->scope};
     struct subscriber_request request = {.head = &head, .grant = &grant, .control = story->client % 3 == 2};
     if (story->scope) {
+        char unused[32]; // a scope without events, which changes now and then
+        story->rights += sim_now() < LOAD_MS && sim_chance(0.1);
+        snprintf(unused, sizeof unused, "unused %u", story->rights);
         grant_add_scope(&grant, story->scope, false);
+        grant_add_scope(&grant, unused, false);
         grant.end_ms = sim_now() < LOAD_MS ? sim_now() + sim_between(1, LOAD_MS) : 0;
     }
     for (int row = 0; story->table && story->by_row && row < STORY_KEYS; row += 2) {
@@ -132,11 +129,24 @@ static void client_connect(void *arg) {
     if (story->table && !story->by_row) {
         event_filter_add_table(&request.filter, story->table);
     }
+    story->owed_reset = false;
+    if (subscribers_have_outage(gateway->core.subscribers)) {
+        subscribers_append_refusal(gateway->core.subscribers, &head, &request, story->last < 0);
+        story_receive(story, head.bytes, head.length);
+        event_filter_free(request.filter);
+        grant_free(&grant);
+        buffer_free(&head);
+        sim_after(sim_between(20, 300), client_connect, client);
+        return;
+    }
     story->sent_garbage = sim_chance(0.01);
     if (story->sent_garbage) {
         request.ask.kind = RESUME_ASK_UNREADABLE;
+    } else if (story->bookmark[0] != '\0') {
+        request.ask = resume_ask_parse(story->bookmark);
+        story->owed_reset = story->bookmarked != story->rights;
     } else if (story->last >= 0) {
-        request.ask = (struct resume_ask){RESUME_ASK_POSITION, story->id};
+        request.ask = (struct resume_ask){.kind = RESUME_ASK_POSITION, .position = story->id};
     }
     sim_trace("client %d, at entry %d, connects to gateway %td", story->client, story->last, gateway - world.gateways);
     client->gateway = gateway;

@@ -57,7 +57,7 @@ static void client_ask(struct subscribers *subscribers, struct client *client) {
     outcome.requests[now_ms / 1000]++;
     if (subscribers_have_outage(subscribers)) {
         struct buffer text = {0};
-        subscribers_append_refusal(subscribers, &text, false, false);
+        subscribers_append_refusal(subscribers, &text, &(struct subscriber_request){0}, false);
         client_read(client, text.bytes);
         client_wait(client);
         buffer_free(&text);

@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import { Webhook } from 'standardwebhooks';
-import { applicationStart, playNavigation } from '../../client/browser/application.mjs';
+import { applicationStart, playNavigation, playNewScope } from '../../client/browser/application.mjs';
 import { daemonStart, logMatch, programStart, psql, psqlWait } from '../../support/harness.mjs';
 import { fixtureStart, until } from '../../portal/fixture.mjs';
 import { freePort } from '../../support/port.mjs';
@@ -201,16 +201,17 @@ async function clientStory(browser, name) {
   await second.close();
 }
 
-async function navigationStory(browser, name) {
+const withApplication = play => async (browser, name) => {
   const application = await applicationStart();
-  await playNavigation(application, async () => {
+  await play(application, async () => {
     const tab = await browser.tabOpen();
     await tab.goto(application.origin);
     return tab;
   }, name);
-}
+};
 
 test('a customer adds an endpoint in the portal, and repairs a delivery', inEachEngine('portal', portalStory));
 test('an operator adds a webhook in the console, and retries a poisoned job', inEachEngine('console', consoleStory));
 test('tabs share a connection, and outlive a tab and a gateway (G5)', inEachEngine('client', clientStory));
-test('a page that is left gives up its stream and its lead, and catches up when it returns', inEachEngine('left', navigationStory));
+test('a page that is left gives up its stream and its lead, and catches up when it returns', inEachEngine('left', withApplication(playNavigation)));
+test('a plain EventSource is reset when its user has gained a scope', inEachEngine('plain', withApplication(playNewScope)));

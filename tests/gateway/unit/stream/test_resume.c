@@ -18,6 +18,14 @@ static const struct {
     {"9223372036854775807", RESUME_ASK_POSITION, INT64_MAX},
     {"9223372036854775808", RESUME_ASK_UNREADABLE, 0},
     {"99999999999999999999999999999999999999999999999999", RESUME_ASK_UNREADABLE, 0},
+    {"12-0123456789abcdef", RESUME_ASK_POSITION, 12},
+    {"12-", RESUME_ASK_UNREADABLE, 0},
+    {"12-0123456789abcde", RESUME_ASK_UNREADABLE, 0},
+    {"12-0123456789abcdef0", RESUME_ASK_UNREADABLE, 0},
+    {"12-0123456789abcdef-", RESUME_ASK_UNREADABLE, 0},
+    {"12-0x23456789abcdef", RESUME_ASK_UNREADABLE, 0},
+    {"0-0123456789abcdef", RESUME_ASK_UNREADABLE, 0},
+    {"-0123456789abcdef", RESUME_ASK_UNREADABLE, 0},
     {"00", RESUME_ASK_UNREADABLE, 0},
     {"01", RESUME_ASK_UNREADABLE, 0},
     {"-1", RESUME_ASK_UNREADABLE, 0},
@@ -41,13 +49,15 @@ START_TEST(what_a_client_shows) {
 END_TEST
 
 START_TEST(the_newer_of_two) {
-    static const char *const oldest_first[] = {nullptr, "garbage", "99", "100", "1764446400000123"};
-    for (size_t i = 0; i < 5; i++) {
-        for (size_t j = 0; j < 5; j++) {
+    static const char *const oldest_first[] = {nullptr, "garbage",         "99", "99-0123456789abcdef",
+                                               "100",   "1764446400000123"};
+    for (size_t i = 0; i < 6; i++) {
+        for (size_t j = 0; j < 6; j++) {
             struct resume_ask a = resume_ask_parse(oldest_first[i]), b = resume_ask_parse(oldest_first[j]);
             struct resume_ask newer = resume_ask_newer(a, b), expected = i > j ? a : b;
             ck_assert_int_eq(newer.kind, expected.kind);
             ck_assert_int_eq(newer.position, expected.position);
+            ck_assert_int_eq(newer.is_bookmark, expected.is_bookmark);
         }
     }
 }
