@@ -12,7 +12,7 @@ export function connectRows(url, options = {}, host = globalThis.location && glo
   const { coalesceMs = 250, spreadMs = 5000 } = options;
   const { setTimeout, clearTimeout, Math } = host;
   const watchers = new Set();
-  let connection, updateTimer;
+  let connection, setFilter, isCovered, updateTimer;
 
   // Each listener runs from its own timer, so an exception in one affects no other. A shorter delay replaces a longer one.
   const notify = (watcher, reason, delayMs) => {
@@ -28,7 +28,7 @@ export function connectRows(url, options = {}, host = globalThis.location && glo
   const startWatchers = () => {
     for (const watcher of watchers) {
       if (watcher.started || !connection) continue;
-      watcher.started = connection.covers(watcher.subject);
+      watcher.started = isCovered("subject=" + watcher.subject);
       // Without a stream, the row is fetched once meanwhile, so that the page is not empty.
       if (!watcher.started && (watcher.isFetched || connection.isLive)) continue;
       watcher.isFetched = true;
@@ -66,8 +66,8 @@ export function connectRows(url, options = {}, host = globalThis.location && glo
     const subjects = [...new Set([...watchers].map((watcher) => watcher.subject))];
     if (!subjects.length) return disconnect(); // an empty filter would select everything
     const own = { tables: [], subjects, share: options.share ?? false, onPosition: startWatchers, onChange, onReset, onLive };
-    if (connection) connection.follow(subjects);
-    else connection = connect(url, { ...options, ...own }, host, true);
+    if (connection) setFilter(subjects.map((subject) => "subject=" + subject));
+    else connection = connect(url, { ...options, ...own }, host, (filter) => ([setFilter, isCovered] = filter));
     startWatchers();
   };
 

@@ -108,6 +108,16 @@ test('a prerendered page counts the wait for its stream from its activation', as
     assert.deepEqual(calls, [false]);
 });
 
+test('a connection shows its state without any callback, also if a store has frozen it', async () => {
+    const w = world(), tab = w.tab();
+    const connection = Object.freeze(connect('/events', {}, tab.host));
+    await w.pass(0);
+    w.open[0].send('ping', { behind_seconds: 40 }, '7');
+    assert.deepEqual([connection.state, connection.lastEventId, connection.behindSeconds, connection.isLive], ['open', '7', 40, false]);
+    tab.freeze('freeze');
+    assert.equal(connection.state, 'connecting');
+});
+
 test('a page is not live 10 s after its last event, at a refusal, and while the stream is behind', async () => {
     const w = world(), calls = [];
     const tabs = [0, 1].map((number) => follow(w.tab(), { onLive: (isLive) => calls.push(`${number} ${isLive}`) }));
