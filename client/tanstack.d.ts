@@ -12,7 +12,8 @@ export type QueryOptions = Omit<Options, "invalidate" | "invalidateAll">;
 /**
  * Options for connect() or useRowbell() that invalidate the queries of a QueryClient. All queries are also invalidated
  * when the stream becomes ready, because they may be stale. To avoid that refetch, await `ready` before the first query.
- * A query that is fetching is invalidated when that fetch has ended. Data that is hydrated later is invalidated too.
+ * A query that is fetching is invalidated when that fetch has ended. Data that is hydrated later is invalidated too,
+ * unless it equals the fresh data in the cache.
  */
 export function queryClientOptions(queryClient: QueryInvalidator, options?: QueryOptions): Options;
 

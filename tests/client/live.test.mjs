@@ -137,6 +137,60 @@ for (const [version, tanstack] of [[4, tanstack4], [5, tanstack5]]) {
       assert.equal(story.requestCount, 3);
     });
   });
+
+  test(`TanStack Query ${version}: a shown query that is hydrated with older data ends fresh, each time`, async t => {
+    const shapes = { text: String, bigint: n => ({ n: BigInt(n) }), map: n => new Map([['n', n]]), list: n => [{ n }] };
+    for (const [name, shape] of Object.entries(shapes)) await t.test(name, async t => {
+      const page = await pageOf(t, tanstack, shape);
+      page.mount();
+      await page.change();
+      for (let time = 0; time < 3; time++) {
+        await page.hydrate(shape(1));
+        assert.deepEqual(page.client.getQueryData(queryKey), shape(2));
+      }
+    });
+  });
+
+  test(`TanStack Query ${version}: equal hydrated data is fetched again only if the cache's is outdated`, async t => {
+    const page = await pageOf(t, tanstack, n => [{ n }]), unmount = page.mount();
+    await page.change();
+    const { fetches } = page;
+    await page.hydrate([{ n: 2 }]);
+    assert.equal(page.fetches, fetches);
+
+    unmount();
+    await page.change();
+    await page.hydrate([{ n: 2 }]);
+    page.mount();
+    await page.world.pass(1000);
+    assert.deepEqual(page.client.getQueryData(queryKey), [{ n: 3 }]);
+  });
+}
+
+// A page whose API answers with shape(version) after `delayMs`. Pages of one story see the same row.
+async function pageOf(t, tanstack, shape, story) {
+  if (!story) t.after((story = Object.assign(new Story(1), { isStreamUp: true, row: 1 })).replaceGlobals());
+  const { world } = story, client = clientOf(tanstack);
+  const queryFn = () => new Promise(resolve => setTimeout(resolve.bind(null, shape(story.row, ++page.fetches)), page.delayMs));
+  const page = {
+    story, world, client, fetches: 0, delayMs: 20,
+    mount: () => new tanstack.QueryObserver(client, { queryKey, queryFn }).subscribe(() => {}),
+    async change() {
+      await world.pass(1000);
+      story.row++;
+      for (const source of world.open) source.change(String(story.row));
+      await world.pass(1000);
+    },
+    async hydrate(data) {
+      const server = clientOf(tanstack);
+      server.setQueryData(queryKey, data);
+      tanstack.hydrate(client, tanstack.dehydrate(server));
+      await world.pass(1000);
+    },
+  };
+  connectQueryClient(client, '/events', { keysByTable, share: false }, story.host);
+  await world.pass(1000);
+  return page;
 }
 
 test('the TanStack adapter accepts an object that has only invalidateQueries', () => {
