@@ -4,6 +4,7 @@ import { connect, refresher } from "./rowbell.js";
 
 const HEARD_MOST = 8;
 const TIMEOUT_MS = 30000;
+const SEARCH_AGAIN_MS = 1000;
 const tenants = new URLSearchParams(location.search).getAll("tenant");
 
 // dev/up puts the console's token into the fragment, which no server sees. The redirect of /console keeps it.
@@ -17,12 +18,13 @@ const copyOf = (template) => document.getElementById(template).content.firstElem
 const textElement = (tag, textContent) => Object.assign(document.createElement(tag), { textContent });
 
 // Returns the API's answer, or throws an error whose message is for the user.
-async function request(path, method = "GET", body) {
-  const options = { method, body: JSON.stringify(body), signal: AbortSignal.timeout(TIMEOUT_MS) };
-  const response = await fetch(path, options).catch((cause) => {
+async function request(path, method = "GET", body, headers) {
+  const options = { method, headers, body: JSON.stringify(body), signal: AbortSignal.timeout(TIMEOUT_MS) };
+  const unanswered = (cause) => {
     throw new Error("The blog does not answer.", { cause });
-  });
-  if (response.ok) return response.json();
+  };
+  const response = await fetch(path, options).catch(unanswered);
+  if (response.ok) return response.json().catch(unanswered);
   const problems = { 400: "Write 1 to 200 characters.", 404: "The post has been deleted." };
   throw Object.assign(new Error(problems[response.status] ?? `The blog answered ${response.status}.`), { status: response.status });
 }
@@ -50,7 +52,8 @@ function section(tenant) {
   // ---- saving ----
 
   // A failure leaves the user's text in its field. Without a stream, only the refresh shows the user's own change.
-  const save = async (button, failure, write) => {
+  // Only a refusal shows that nothing was written. After any other failure, the next list may show that it was.
+  const save = async (button, done, write) => {
     const alert = button.form.querySelector(".problem");
     if (button.ariaDisabled === "true") return;
     button.ariaDisabled = "true"; // `disabled` would take the focus away
@@ -58,7 +61,8 @@ function section(tenant) {
     try {
       await write();
     } catch (error) {
-      alert.textContent = `${failure} ${error.message}`;
+      const isRefused = error.status < 500;
+      alert.textContent = isRefused ? `Not ${done}. ${error.message}` : `Perhaps not ${done}. ${error.message} It is safe to try again.`;
     }
     button.ariaDisabled = "false";
     refresh();
@@ -68,16 +72,31 @@ function section(tenant) {
   const onSubmit = (form, write) =>
     form.addEventListener("submit", (event) => {
       event.preventDefault();
-      save(form.querySelector("button"), "Not saved.", () => write(form.querySelector("input")));
+      save(form.querySelector("button"), "saved", write);
     });
 
-  const addTo = (path) => async (input) => {
-    const text = input.value;
-    await request(api + path, "POST", { [input.name]: text });
-    if (input.value === text) input.value = "";
+  // Lets a form add its text. The text keeps its key until it is known to be saved, so a second try adds no duplicate.
+  // Returns a function to call with the keys that the API lists.
+  const addWith = (form, path) => {
+    const input = form.querySelector("input");
+    let sent; // the text and key of the last try
+    const settle = () => {
+      if (input.value === sent?.text) input.value = "";
+      sent = undefined;
+      form.querySelector(".problem").textContent = "";
+    };
+    onSubmit(form, async () => {
+      if (input.value !== sent?.text) sent = { text: input.value, key: crypto.randomUUID() };
+      const mine = sent;
+      await request(api + path, "POST", { [input.name]: mine.text }, { "Idempotency-Key": mine.key }).catch((error) => {
+        if (mine === sent) throw error; // or else a list has had it meanwhile
+      });
+      settle();
+    });
+    return (keys) => sent && keys.includes(sent.key) && settle();
   };
 
-  onSubmit(part(".add"), addTo("/posts"));
+  const onPostsListed = addWith(part(".add"), "/posts");
 
   // ---- the list ----
 
@@ -98,8 +117,8 @@ function section(tenant) {
       ({ title: stored } = await request(`${api}/posts/${key}`, "PUT", { title: title.value }));
       setEdited(title.value !== stored);
     });
-    onSubmit(item.querySelector(".comment"), addTo(`/comments/${key}`));
-    discard.addEventListener("click", () => save(discard, "Not deleted.", async () => {
+    const onCommentsListed = addWith(item.querySelector(".comment"), `/comments/${key}`);
+    discard.addEventListener("click", () => save(discard, "deleted", async () => {
       await request(`${api}/posts/${key}`, "DELETE").catch((error) => {
         if (error.status !== 404) throw error;
       });
@@ -111,8 +130,13 @@ function section(tenant) {
       item,
       hasDraft: () => isEdited || body.value !== "",
       show(post) {
-        item.querySelector(".comments").replaceChildren(...post.comments.map((text) => textElement("p", text)));
+        item.querySelector(".comments").replaceChildren(...post.comments.map((comment) => textElement("p", comment.body)));
+        onCommentsListed(post.comments.map((comment) => comment.key));
         stored = post.title;
+        if (isEdited && title.value === stored) {
+          setEdited(false);
+          edit.querySelector(".problem").textContent = "";
+        }
         if (isEdited || title.value === stored) return;
         title.value = stored;
         item.classList.remove("changed");
@@ -130,6 +154,7 @@ function section(tenant) {
       item.remove();
       rows.delete(id);
     }
+    onPostsListed([...ids]);
     let previous;
     for (const post of posts) {
       if (!rows.has(post.id)) rows.set(post.id, newRow(post.id));
@@ -143,10 +168,14 @@ function section(tenant) {
 
   const loadPosts = loader(part(".list-problem"), async () => showPosts(await request(`${api}/posts`)));
 
+  let searchTimer;
   const search = loader(part(".search-problem"), async () => {
+    clearTimeout(searchTimer);
     const words = part(".search").value;
-    const titles = words ? await request(`${api}/search?${encodeURIComponent(words)}`) : [];
-    if (words && titles.length === 0) titles.push("No post has these words.");
+    const { titles, is_behind: isBehind } = words ? await request(`${api}/search?${encodeURIComponent(words)}`) : { titles: [] };
+    if (isBehind) searchTimer = setTimeout(search, SEARCH_AGAIN_MS);
+    part(".indexing").hidden = !isBehind;
+    if (words && titles.length === 0) titles.push(isBehind ? "No post found so far." : "No post has these words.");
     part(".found").replaceChildren(...titles.map((title) => textElement("li", title)));
   });
   part(".search").addEventListener("input", search);
@@ -185,8 +214,18 @@ function section(tenant) {
     return urls[gateway];
   };
 
+  // An open connection is not enough: without relays or dispatchers, it brings no changes.
+  // The blog has no sign-in, so "unauthorized" only means that it gave no ticket.
+  const showState = () => {
+    const { state, isLive } = connection;
+    part(".state").textContent = state !== "open" ? "connecting" : isLive ? "connected" : "delayed";
+    Object.assign(part(".state").dataset, { state, isLive });
+    part(".not-live").hidden = isLive;
+    showGateway();
+  };
+
   // `share` names who is listening, so that tabs of one tenant share a connection and tabs of two never do.
-  connect(streamUrl, {
+  const connection = connect(streamUrl, {
     share: tenant,
     tables: ["posts"],
     onReady: refresh,
@@ -197,13 +236,8 @@ function section(tenant) {
     invalidateAll: refresh,
     spreadMs: 1000,
     onReset: (reason) => hear(`reset: ${reason}`),
-    onLive: (isLive) => (part(".not-live").hidden = isLive),
-    // The blog has no sign-in, so "unauthorized" only means that it gave no ticket.
-    onState: (state) => {
-      part(".state").textContent = state === "open" ? "connected" : "connecting";
-      part(".state").dataset.state = state;
-      showGateway();
-    },
+    onLive: showState,
+    onState: showState,
   });
 }
 

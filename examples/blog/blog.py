@@ -22,6 +22,7 @@ import re
 import subprocess
 import sys
 import time
+import uuid
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from urllib.parse import unquote, urlsplit
 
@@ -42,19 +43,28 @@ PARTNER = Partner(os.environ.get("BLOG_PARTNER_SECRET", ""))
 
 # The index follows a change a little later than a page may ask, so the titles come from the table.
 # The blog's ids need no percent-encoding, so an id is its row's key.
-SEARCH = """select coalesce(json_agg(p.title order by d.rank desc), '[]')
+# The stream does not say when the index has caught up. So the answer says whether to ask again.
+SEARCH = """select json_build_object(
+                     'titles', coalesce(json_agg(p.title order by d.rank desc), '[]'),
+                     'is_behind', exists (select from rowbell.events where fanned_out_at is null and poisoned_at is null)
+                               or exists (select from rowbell.job_states j join rowbell.subscriptions s on s.id = j.subscription_id
+                                           where s.name = 'search' and j.state <> 'poisoned'))
               from rowbell.search_documents(:'words', :'tenant') d
               join posts p on p.id = d.key and p.tenant = :'tenant' """
 LIST = """select coalesce(json_agg(p order by p.created_at, p.id), '[]')
-            from (select *, array(select body from comments c where c.post_id = posts.id order by c.id) as comments
+            from (select *, array(select json_build_object('key', key, 'body', body)
+                                    from comments c where c.post_id = posts.id order by c.id) as comments
                     from posts where tenant = :'tenant') p"""
 READ = "select row_to_json(p) from posts p where tenant = :'tenant' and id = :'id'"
-ADD = "insert into posts (id, tenant, title) values (gen_random_uuid()::text, :'tenant', :'text') returning to_json(id)"
+# A page that got no answer sends the same :'key' again, which adds nothing.
+ADD = """with added as (insert into posts (id, tenant, title) values (:'key', :'tenant', :'text') on conflict do nothing)
+         select to_json(:'key'::text)"""
 EDIT = """update posts set title = :'text', updated_at = now() where tenant = :'tenant' and id = :'id'
           returning row_to_json(posts)"""
 DELETE = "delete from posts where tenant = :'tenant' and id = :'id' returning to_json(id)"
-COMMENT = """insert into comments (post_id, body) select id, :'text' from posts where tenant = :'tenant' and id = :'id'
-             returning to_json(id)"""
+COMMENT = """with post as (select id from posts where tenant = :'tenant' and id = :'id'),
+                  added as (insert into comments (post_id, key, body) select id, :'key', :'text' from post on conflict do nothing)
+             select to_json(:'key'::text) from post"""
 
 
 def query(sql, **values):
@@ -128,7 +138,11 @@ class Handler(BaseHTTPRequestHandler):
         text = self.text("body" if what == "comments" else "title") if method in ("POST", "PUT") else None
         if method in ("POST", "PUT") and text is None:
             return self.answer(400)
-        values = {"tenant": tenant, "id": unquote(key or ""), "text": text or ""}
+        try:
+            request_key = uuid.UUID(self.headers.get("Idempotency-Key") or str(uuid.uuid4()))
+        except ValueError:
+            return self.answer(400)
+        values = {"tenant": tenant, "id": unquote(key or ""), "text": text or "", "key": str(request_key)}
         statement = {
             ("GET", "posts", False): LIST, ("GET", "posts", True): READ, ("POST", "posts", False): ADD,
             ("PUT", "posts", True): EDIT, ("DELETE", "posts", True): DELETE, ("POST", "comments", True): COMMENT,

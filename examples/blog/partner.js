@@ -6,8 +6,11 @@ down.addEventListener("change", async () => {
   const isDown = down.checked;
   const options = { method: isDown ? "PUT" : "DELETE", signal: AbortSignal.timeout(TIMEOUT_MS) };
   const response = await fetch("/partner/down", options).catch(() => {});
-  if (!response?.ok) down.checked = !isDown;
-  document.getElementById("partner-problem").textContent = response?.ok ? "" : "Not changed. The partner does not answer.";
+  if (!response?.ok) {
+    down.checked = !isDown;
+    shown = undefined; // the request may have arrived, so the next poll sets the box
+  }
+  document.getElementById("partner-problem").textContent = response?.ok ? "" : "The partner did not answer. The box shows its last known state.";
 });
 
 // An update shows each changed member with its former value. A create or delete shows the whole post.

@@ -7,6 +7,8 @@ import { chromiumStart } from '../../support/chromium.mjs';
 import { daemonStart, databaseMake, everythingStop, listenPort, logMatch, programStart, psql, psqlWait } from '../../support/harness.mjs';
 import { freePort } from './proxy.mjs';
 
+const SCHEMA = readFileSync(new URL('../../../examples/blog/schema.sql', import.meta.url), 'utf8');
+
 let browser;
 let origin; // of the blog
 let hasty; // of the same blog with tickets that end after 3 s, used only by the test of renewal
@@ -17,7 +19,7 @@ before(async () => {
     await databaseMake();
     await psql(`alter table posts add tenant text, add updated_at timestamptz; delete from posts;
                 insert into posts values ('p1', 'A first post', 'acme'), ('p3', 'A third post', 'globex');
-                ${readFileSync(new URL('../../../examples/blog/schema.sql', import.meta.url))}`);
+                ${SCHEMA}`);
     relay = daemonStart('relay');
     daemonStart('dispatcher', '--allow-egress', '127.0.0.1');
     [origin, hasty] = await Promise.all([1, 2].map(async () => `http://127.0.0.1:${await freePort()}`));
@@ -135,7 +137,8 @@ test('the partner gets its webhook after an outage, and the search finds the pos
     while ((await psql(`select key from rowbell.search_documents('zebra', all_scopes => true)`)) === '');
     for (const [tenant, found] of [['acme', 'About zebras'], ['globex', 'No post has these words.']]) {
         await page.locator(`[data-tenant="${tenant}"] .search`).fill('zebra');
-        assert.equal(await page.locator(`[data-tenant="${tenant}"] .found li`).innerText(), found);
+        await page.locator(`[data-tenant="${tenant}"] .found`).getByText(found).waitFor();
+        assert.deepEqual(await page.locator(`[data-tenant="${tenant}"] .found li`).allInnerTexts(), [found]);
     }
     await psql(`delete from posts where id = 'p9'`);
     await page.locator('[data-tenant="acme"] .found').getByText('No post has these words.').waitFor();
@@ -172,14 +175,22 @@ test('each tab names the gateway in use, and warns while the stream is behind', 
     const number = (await Promise.all(gateways.map(listenPort))).indexOf(Number(stream.port)) + 1;
     for (const tab of tabs) await tab.getByText(`gateway-${number} at ${stream.host}. Stop it with dev/up --stop gateway-${number}`).waitFor();
 
+    const badge = (tab) => tab.locator('.state').evaluate((it) => [it.textContent, getComputedStyle(it, '::before').backgroundColor]);
+    const [word, green] = await badge(tabs[0]);
+    assert.equal(word, 'connected');
     relay.kill('SIGTERM');
     await relay.ended;
     await psql(`update posts set title = 'Late' where id = 'p1'; update rowbell.events set occurred_at = now() - interval '1 hour'`);
     for (const tab of tabs) await tab.getByText('This list may be out of date').waitFor();
+    for (const tab of tabs) {
+        const [text, color] = await badge(tab);
+        assert.deepEqual([text, color === green], ['delayed', false]);
+    }
     relay = daemonStart('relay');
     for (const tab of tabs) {
         await shows(tab, 'acme', 'Late');
         await tab.locator('.not-live').waitFor({ state: 'hidden' });
+        assert.deepEqual(await badge(tab), ['connected', green]);
     }
     await context.close();
 });
@@ -222,11 +233,11 @@ test('what a user types is neither saved nor lost by a refresh, a failed save or
     for (const form of [page.locator('.add'), post.locator('.comment'), post.locator('.edit')]) {
         await form.locator('input').fill('Kept');
         await form.locator('input').press('Enter');
-        await form.getByText('Not saved. The blog does not answer.').waitFor();
+        await form.getByText('Perhaps not saved. The blog does not answer.').waitFor();
         assert.equal(await form.locator('input').inputValue(), 'Kept');
     }
     await post.getByRole('button', { name: 'Delete' }).click();
-    await post.getByText('Not deleted.').waitFor();
+    await post.getByText('Perhaps not deleted.').waitFor();
     await page.unroute('**/api/**');
     await title.fill('');
     await title.press('Enter');
@@ -240,6 +251,60 @@ test('what a user types is neither saved nor lost by a refresh, a failed save or
     await post.waitFor({ state: 'detached' });
     assert.deepEqual(page.problems, []);
     await context.close();
+});
+
+test('a write whose answer is lost is saved once, and the page finds that out', { timeout: 300_000 }, async () => {
+    const context = await browser.newContext();
+    await psql(`insert into posts values ('lost', 'Stored', 'acme')`);
+    const page = await open(context, `${origin}/?tenant=acme`), post = page.locator('[data-key="lost"]');
+    let isListed;
+    await page.route('**/api/acme/{posts,comments}{,/*}', async (route) => {
+        if (route.request().method() === 'GET') return isListed ? route.fallback() : route.abort();
+        await route.fetch();
+        await route.abort();
+    });
+    for (const [form, text, left] of [[post.locator('.comment'), 'One comment', ''], [page.locator('.add'), 'One post', ''], [post.locator('.edit'), 'One title', 'One title']]) {
+        isListed = false;
+        await form.locator('input').fill(text);
+        for (let tries = 0; tries < 2; tries++) {
+            await Promise.all([page.waitForEvent('requestfailed', (request) => request.method() !== 'GET'), form.locator('input').press('Enter')]);
+            await form.getByText('Perhaps not saved.').waitFor();
+        }
+        isListed = true;
+        await form.getByText('Perhaps not saved.').waitFor({ state: 'detached', timeout: 60_000 });
+        assert.equal(await form.locator('input').inputValue(), left);
+        assert.equal(await psql(`select count(*) from (select title from posts union all select body from comments) t where title = '${text}'`).then(Number), 1);
+    }
+
+    // The same words may be said twice on purpose.
+    await page.unrouteAll();
+    await post.getByLabel('A new comment').fill('One comment');
+    await post.getByLabel('A new comment').press('Enter');
+    await post.locator('.comments p').nth(1).waitFor();
+    await context.close();
+});
+
+test('search results say that the index is behind, and follow it when it catches up', { timeout: 300_000 }, async () => {
+    const context = await browser.newContext();
+    context.setDefaultTimeout(60_000);
+    const page = await open(context, `${origin}/?tenant=acme`);
+    const rowbell = async (...line) => assert.equal(await programStart(`${process.env.ROWBELL_TEST_BIN}/cli/rowbell`, line).ended, 0);
+    await rowbell('subscription', 'pause', 'search');
+    await psql(`insert into posts values ('late', 'About giraffes', 'acme')`);
+    await shows(page, 'acme', 'About giraffes');
+    await page.locator('.search').fill('giraffe');
+    await page.getByText('The index is catching up.').waitFor();
+    assert.deepEqual(await page.locator('.found li').allInnerTexts(), ['No post found so far.']);
+    await rowbell('subscription', 'resume', 'search');
+    await page.locator('.found').getByText('About giraffes').waitFor();
+    await page.locator('.indexing').waitFor({ state: 'hidden' });
+    await context.close();
+});
+
+test('the samples come with the first start, and a deleted one stays deleted', async () => {
+    const ids = await psql(`begin; create schema restarted; set local search_path = restarted;
+        ${SCHEMA} delete from posts where id = 'p2'; ${SCHEMA} select string_agg(id, ' ' order by id) from posts; rollback`);
+    assert.equal(ids.trim(), 'p1 p3');
 });
 
 test('a gateway is killed while rows change: the pages converge by the other one', { timeout: 300_000 }, async () => {
@@ -282,5 +347,6 @@ test('what is no title, tenant or row is refused', async () => {
     assert.equal(await ask(`/api/acme/posts/${encodeURIComponent(`'; delete from posts; --`)}`), 404);
     assert.equal(await ask('/api/acme/comments/p3', 'POST', '{"body":"x"}'), 404);
     assert.equal(await ask('/api/acme/comments/p1', 'POST', '{"body":""}'), 400);
+    assert.equal((await fetch(`${origin}/api/acme/posts`, { method: 'POST', body: '{"title":"x"}', headers: { 'idempotency-key': 'x' } })).status, 400);
     assert.equal(await ask('/../blog.py'), 404);
 });
