@@ -126,7 +126,8 @@ begin
   worker.kind := 'worker';
   worker.owner := (rowbell.object_head(declared)).owner;
   worker.types := array(select root.name || '.' || op from unnest(rowbell.object_operations(declared)) as op);
-  worker.condition := rowbell.object_condition(declared);
+  -- As it is written: the stored one also has the values from before a migration (becomes_with_former).
+  worker.condition := coalesce(rowbell.becomes_condition(declared.source), rowbell.object_condition(declared));
   worker.settings := declared.settings || jsonb_build_object('include', declared.settings -> 'fields', 'columns', array(
     select coalesce(rowbell.included_column(root, c)::text, c)
       from jsonb_array_elements_text(declared.settings -> 'fields'

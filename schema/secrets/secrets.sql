@@ -109,7 +109,7 @@ begin
   if cardinality(kept) > 7 then
     raise exception 'rowbell.rotate_secret: % has 8 secrets that still sign', quote_literal(name)
       using errcode = 'object_not_in_prerequisite_state',
-            hint = 'Wait for the end of their grace, or rotate with a grace of 0.';
+            hint = 'Wait for the end of their grace, or rotate with a grace of 0s.';
   end if;
   update rowbell.subscriptions s set secrets = coalesce(secret, 'plain:' || new_secret) || kept
    where s.id = found_row.id;

@@ -17,9 +17,15 @@ begin
          rowbell.remedy_of(command => '{table, list}')
     from rowbell.streams t where has_mix and (t.state <> 'off' or exists (select from rowbell.stream_gateways()));
   return query
-  select p.rule, p.kind, p.name, p.detail, rowbell.remedy_of(command => case p.rule
-           when 'object type cannot work' then '{job,list,--state,poisoned}'
-           when 'object type lacks values' then '{apply}' else array[p.kind, 'show', p.name] end)
+  select p.rule, p.kind, p.name, p.detail, rowbell.remedy_of(command => case
+           when p.rule = 'object type cannot work' then '{job,list,--state,poisoned}'
+           -- Without a file, only the command in the detail helps.
+           when p.rule = 'object type lacks values' and exists (
+             select from rowbell.object_types o
+              cross join jsonb_array_elements(rowbell.object_tree(o.settings) -> 'joined') as node
+              cross join rowbell.published_named(node ->> 'name') t join rowbell.managed m on m.published_id = t.id
+              where o.type_id = p.id) then '{apply}'
+           else array[p.kind, 'show', p.name] end)
     from rowbell.problems(null, (array(select o.type_id from rowbell.object_types o),
                                  array(select s.id from rowbell.subscriptions s where not rowbell.is_internal(s))),
                           'warning') p

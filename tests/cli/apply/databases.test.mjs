@@ -208,6 +208,8 @@ test('databases: two that write to one search index are named', HANG, async t =>
   await json(0, 'status');
   us.sh(add('other', 'eu-{table}'));
   assert.deepEqual((await json(5, 'status')).problems.map(({ problem, detail }) => [problem, detail]), [['same search index', 'eu-posts']]);
+  us.sh(`rowbell subscription remove other; ${add('other', 'more-{table}')}`);
+  await json(0, 'status');
 });
 
 test('databases: one database under two URLs is a mistake, and no copy', HANG, async t => {
@@ -217,6 +219,8 @@ test('databases: one database under two URLs is a mistake, and no copy', HANG, a
     const { problems } = await json(2, command);
     assert.deepEqual(problems.map(({ problem, databases }) => [problem, databases]), [['listed twice', ['eu', 'again']]], command);
   }
+  list({ eu: eu.url, us: us.url });
+  assert.deepEqual((await json(0, 'apply')).problems, []);
 });
 
 test('databases: bad lists and flags are refused before anything is done', HANG, async t => {

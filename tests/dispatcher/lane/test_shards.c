@@ -139,6 +139,8 @@ START_TEST(doctor_names_a_stuck_session) {
     ck_assert_int_eq(sql_int(conn, "select sum(substring(remedy, 'pg_terminate_backend.([0-9]+)')::int) "
                                    "from rowbell.doctor() where problem = 'session is stuck'"),
                      PQbackendPID(stuck));
+    sql_run(fixture_admin(), sql_text(conn, "select remedy from rowbell.doctor() where problem = 'session is stuck'"));
+    sql_wait(conn, WAIT_MS, "select count(*) = 0 from rowbell.doctor() where problem = 'session is stuck'");
 }
 END_TEST
 

@@ -443,6 +443,8 @@ START_TEST(the_remedies_for_keys_and_owners_run_as_printed) {
     follow_remedy(conn, "owner is gone");
     sql_run(conn, "drop table k");
     follow_remedy(conn, "table is gone");
+    sql_run(conn, "select rowbell.set_wake('notify')");
+    follow_remedy(conn, "prepared transactions may fail");
 }
 END_TEST
 
