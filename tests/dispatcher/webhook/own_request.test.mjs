@@ -13,16 +13,14 @@ const TYPES = `select rowbell.declare_type(t, webhook => true) from unnest('{ord
  * @param {import('node:test').TestContext} t @param {string} url @param {object} [options]
  */
 async function shop(t, url, options = {}) {
-  /** @type {import('node:child_process').ChildProcess} */
-  let dispatcher;
-  t.after(async () => {
+  t.after(async () => { // before the database is dropped
     dispatcher.kill('SIGKILL');
     await once(dispatcher, 'close');
   });
   const site = await world(t, TYPES, [['rowbell-relay']], { prepared: true });
   const settings = JSON.stringify({ allow_http: true, retry: [3_600_000], ...options });
   site.sql(`select rowbell.add_webhook('w', '${url}', '{order.*}', null, '${settings}', all_scopes => true)`);
-  dispatcher = spawn('rowbell-dispatcher', ['--allow-egress', '127.0.0.1/32'], { env: site.env, stdio: 'ignore' });
+  const dispatcher = spawn('rowbell-dispatcher', ['--allow-egress', '127.0.0.1/32'], { env: site.env, stdio: 'ignore' });
   return {
     ...site,
     dispatcher,
