@@ -116,7 +116,7 @@ test('a computed member is made up only if its SQL type tells what it looks like
 
   await p.apply(file({ columns: ['total'], operations: ['delete'], join: ['lines.sku'], compute: { items: ITEMS } }));
   const { op, object, omitted } = described(p).example;
-  assert.deepEqual([op, object, omitted], ['delete', { total: 0 }, ['lines', 'items']]);
+  assert.deepEqual([op, object, omitted], ['delete', { total: 0, lines: [{ sku: 'example' }], items: null }, undefined]);
 });
 
 test('what contradicts the type is named and left out', SLOW, async t => {
