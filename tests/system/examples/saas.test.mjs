@@ -137,7 +137,7 @@ test('examples/saas/README.md: a tenant gets only its own webhooks, results and 
   await run(`psql "$DATABASE_URL" -c 'delete from tasks'`);
   const life = row => ['create', 'update', 'delete'].map(op => `${op} ${row}`);
   const changes = (title, comment) =>
-    [`create: ${title}`, `update: ${title} · ${comment}`, `delete: ${title}`].map(change => `task.changed ${change}`);
+    [`create: ${title}`, `update: ${title} · ${comment}`, `delete: ${title} · ${comment}`].map(change => `task.changed ${change}`);
   const receives = async (found, expected) => {
     await until(`${expected}`, () => expected.every(item => found().includes(item)), 3);
     assert.deepEqual(found().sort(), expected.sort());
