@@ -1,6 +1,7 @@
 // Each adapter keeps a page live, whatever the timing (story.mjs). The hooks are in tests/client/browser/live.test.mjs.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { broadcastQueryClient } from '@tanstack/query-broadcast-client-experimental';
 import * as tanstack5 from '@tanstack/query-core';
 import * as tanstack4 from 'query-core-4';
 import { connect, refresher } from '../../client/rowbell.js';
@@ -192,6 +193,42 @@ async function pageOf(t, tanstack, shape, story) {
   await world.pass(1000);
   return page;
 }
+
+async function broadcastingTabs(t, shape) {
+  const first = await pageOf(t, tanstack5, shape), tabs = [first, await pageOf(t, tanstack5, shape, first.story)];
+  tabs[1].delayMs = 50;
+  for (const { client } of tabs) t.after(broadcastQueryClient({ queryClient: client, options: { type: 'simulate' } }));
+  return tabs;
+}
+
+test('tabs with broadcastQueryClient come to rest, also if each answer differs', async t => {
+  const shapes = { equal: n => ({ n }), different: (n, fetches) => ({ n, at: `${Date.now()} ${fetches}` }) };
+  for (const [name, shape] of Object.entries(shapes)) await t.test(name, async t => {
+    const tabs = await broadcastingTabs(t, shape);
+    for (const tab of tabs) tab.mount();
+    await tabs[0].change();
+    await tabs[0].world.pass(10_000);
+    for (const { client, fetches } of tabs) {
+      assert.equal(client.getQueryData(queryKey).n, 2);
+      assert.ok(fetches <= 4, `${fetches} fetches`); // two for the mount, and two for the change
+    }
+  });
+});
+
+test("another tab's late answer leaves no tab stale", async t => {
+  const [shown, slow] = await broadcastingTabs(t, n => ({ n }));
+  shown.mount();
+  await shown.world.pass(1000);
+  slow.delayMs = 5000;
+  for (const row of [2, 3]) {
+    const unmount = slow.mount();
+    slow.client.refetchQueries();
+    unmount();
+    await shown.change();
+    await shown.world.pass(10_000);
+    assert.deepEqual(shown.client.getQueryData(queryKey), { n: row });
+  }
+});
 
 test('the TanStack adapter accepts an object that has only invalidateQueries', () => {
   const calls = [];
