@@ -12,7 +12,7 @@ return array(select object || ' ' || name
               cross join jsonb_each(document -> (object || 's')) e
               cross join unnest(array[e.key, e.value ->> 'renamed_from']) as name where name is not null);
 
--- INTERNAL for everybody. It checks its caller's rights itself.
+-- INTERNAL for record, publish, subscribe, index, operator.
 -- Notes the entries of a whole file, before its first step: if a later one fails, a rollback must stop what was added.
 create or replace function rowbell.apply_entries_as(document jsonb, ticket text default rowbell.caller_ticket())
 returns void
