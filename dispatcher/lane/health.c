@@ -14,6 +14,10 @@ int health_concurrency(const struct health *health) {
     return health->state == HEALTH_WELL ? (int)health->concurrency : 1;
 }
 
+bool health_accepts_nothing(const struct health *health) {
+    return health->turned_away == HEALTH_TURNED_AWAY;
+}
+
 int health_allows(const struct health *health, uint64_t now_ms) {
     return health->state == HEALTH_WELL ? ramp_allows(&health->ramp, now_ms) : now_ms >= health->probe_ms;
 }
@@ -94,6 +98,8 @@ void health_learn(struct health *health, const struct attempt_outcome *outcome, 
     if (!is_delivered && !outcome->is_declined && outcome->class != CLASS_HTTP_4XX && outcome->class != CLASS_ABORTED) {
         return; // no request reached the receiver
     }
+    bool is_turned_away = outcome->status == 401 || outcome->status / 100 == 3;
+    health->turned_away = is_turned_away ? MIN(health->turned_away + 1, HEALTH_TURNED_AWAY) : 0;
     health->faults = 0;
     if (health->batches) {
         health->state = HEALTH_WELL;

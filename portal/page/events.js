@@ -68,7 +68,7 @@ async function openEvent(id, mayManage) {
   /** @type {LoggedEvent<DeliveryDetails>} */
   const { type, subject, timestamp, deliveries } = await request("GET", `/events/${id}`);
   deliveries.sort((a, b) => rank(a) - rank(b));
-  const answers = await Promise.all(deliveries.slice(0, ANSWERS_SHOWN).map(lastAnswer));
+  const answers = await Promise.all(deliveries.slice(0, ANSWERS_SHOWN).map((it) => lastAnswer(it).catch(() => null)));
   openDialog(type, [
     record([["Event ID", code(id)], ["Subject", subject], ["Time", time(timestamp)]]),
     deliveries.map((it, i) => details(it, { type, mayManage, answer: answers[i], isAlone: deliveries.length === 1 })),

@@ -7,23 +7,23 @@ import { code, notice, oldSecretEnd, paragraph } from "./parts.js";
 /** @import { Endpoint } from "./types.js" */
 
 /**
- * A script that prints each event, and each change of a gap. If `handle` fails, it acknowledges nothing. It asks for the
+ * A script that prints each event, and each new gap. If `handle` fails, it acknowledges nothing. It asks for the
  * bodies as texts, because jq 1.6 rounds long numbers.
  * @param {Endpoint} endpoint
  */
 const loop = ({ id }) => `url=${new URL(`api/v1${endpointPath(id)}/receive`, location.href)}
 handle() { jq -r '.data[].body'; }
-gap() { jq -r 'select(.expired + .failed_events > 0) | "Gap: \\(.expired) expired so far. "
+gap() { jq -r --argjson was "$counts" 'select(if $was then .expired > $was.expired or .failed_events > $was.failed_events
+    else .expired_events + .failed_events > 0 end) | "Gap: \\(.expired) expired so far. "
   + "Send missing can send \\(.expired_events) expired and \\(.failed_events) given up."'; }
-ack='{"body_as_text": true}' told=
+ack='{"body_as_text": true}' counts=null
 while true; do
   events=$(curl -fsS "$url" -H "Authorization: Bearer $KEY" -d "$ack") &&
     printf %s "$events" | handle &&
     ack=$(printf %s "$events" | jq -c '{body_as_text: true, ack: [.data[].ack_id]}') ||
     { sleep 5; continue; }
-  news=$(printf %s "$events" | gap)
-  [ -z "$news" ] || [ "$news" = "$told" ] || echo "$news" >&2
-  told=$news
+  printf %s "$events" | gap >&2
+  counts=$(printf %s "$events" | jq -c '{expired, failed_events}')
 done`;
 
 /** @param {Endpoint} endpoint */

@@ -10,24 +10,20 @@ declare
 begin
   -- Unlike =, `= any` keeps the subscription in the order, which only the primary key has
   -- (docs/internals/decisions/0006).
-  select newest.waiting, jsonb_build_object(
+  with newest as materialized (   -- the oldest jobs may all have expired
+    select w.event_seq, w.state, w.last_class from rowbell.jobs_waiting w
+     where w.subscription_id = any (array[endpoint_id]) order by w.subscription_id desc, w.event_seq desc limit most)
+  select count(*) filter (where job.is_new and job.state in ('waiting', 'held')), jsonb_build_object(
            -- A job whose condition has no result fails without an attempt, so only this number tells of it.
-           'failed_events', greatest(oldest.poisoned, newest.poisoned),
-           'expired_events', greatest(oldest.expired, newest.expired),
+           'failed_events', least(count(*) filter (where job.state = 'poisoned'), most),
+           'expired_events', least(count(*) filter (where job.last_class = 'expired' and job.state = 'cancelled'), most),
            'expired', coalesce((select x.expired from rowbell.expiries x where x.subscription_id = endpoint_id), 0))
     into waiting, gap
-    from (select count(*) filter (where job.state = 'poisoned') as poisoned,
-                 count(*) filter (where (job.state, job.last_class) = ('cancelled', 'expired')) as expired
-            from (select w.state, w.last_class from rowbell.jobs_waiting w
-                   where w.subscription_id = any (array[endpoint_id])
-                   order by w.subscription_id, w.event_seq limit most) job) oldest,
-         -- The oldest jobs may all have expired.
-         (select count(*) filter (where job.state = 'poisoned') as poisoned,
-                 count(*) filter (where (job.state, job.last_class) = ('cancelled', 'expired')) as expired,
-                 count(*) filter (where job.state in ('waiting', 'held')) as waiting
-            from (select w.state, w.last_class from rowbell.jobs_waiting w
-                   where w.subscription_id = any (array[endpoint_id])
-                   order by w.subscription_id desc, w.event_seq desc limit most) job) newest;
+    from (select true as is_new, n.* from newest n
+          union all
+          (select false, w.event_seq, w.state, w.last_class from rowbell.jobs_waiting w
+            where w.subscription_id = any (array[endpoint_id]) and w.event_seq < (select min(n.event_seq) from newest n)
+            order by w.subscription_id, w.event_seq limit most)) job;
 end $$;
 
 -- Returns the members of an endpoint that count its undelivered events.

@@ -15,7 +15,8 @@ test('fleet: replicas apply together, prune nothing, and leave a newer schema al
   assert.equal(replicas.filter(({ log }) => /nothing to change/.test(log)).length, 3);
   await Promise.all(replicas.map(replica => replica.stop()));
 
-  writeFileSync(`${app.folder}/rowbell.yaml`, 'tables: {posts: {scope: title}}\nsubscriptions: {mail: {kind: worker, types: [posts.*]}}\n');
+  writeFileSync(`${app.folder}/rowbell.yaml`, `tables: {posts: {scope: title}}
+subscriptions: {mail: {kind: webhook, url: '${app.receiver.url}/mail', allow_http: true, types: [posts.*]}}\n`);
   app.sql(`update rowbell.migrations set checksum = reverse(checksum) where version is null;
            insert into rowbell.migrations (name, version, compatible_from, checksum)
            select '9999_later', 9999, max(version), 'x' from rowbell.migrations`);
@@ -25,7 +26,8 @@ test('fleet: replicas apply together, prune nothing, and leave a newer schema al
   assert.match(older.log, /newer version 9999.*mail/s);
   assert.equal(schema(), before);
   app.sql(`insert into posts values (1, 'acme')`);
-  await app.receiver.gets('/partner', 'posts/1');
+  await app.receiver.gets('/mail', 'posts/1');
+  assert.equal(app.sql(`select jobs_held from rowbell.subscription_health where name = 'partner'`), '1');
   await older.stop();
   app.run('rowbell migrate', 4, /use a newer rowbell/);
   app.run('rowbell migrate --allow-newer --json', 0, /"version": ?9999/);

@@ -560,16 +560,18 @@ static int end_jobs(struct world *world, int count, const struct attempt_outcome
     return world->slots;
 }
 
-START_TEST(an_endpoint_that_declines_events_is_not_slowed) {
+START_TEST(only_an_endpoint_that_turns_all_requests_away_is_slowed) {
+    const int status = (int[]){404, 401, 302}[_i];
     const struct attempt_outcome declined = {.verdict = VERDICT_RETRY,
-                                             .class = _i ? CLASS_REJECTED : CLASS_HTTP_4XX,
-                                             .status = _i ? 302 : 404,
+                                             .class = status == 302 ? CLASS_REJECTED : CLASS_HTTP_4XX,
+                                             .status = status,
                                              .is_declined = true};
     const struct attempt_outcome accepted = {.verdict = VERDICT_DELIVERED, .class = CLASS_DELIVERED};
     struct world *world = open_world();
     wait_round(world);
     uint64_t began_ms = now_ms;
-    ck_assert_int_eq(end_jobs(world, 500, &declined), 4);
+    ck_assert_int_eq(end_jobs(world, HEALTH_TURNED_AWAY - 1, &declined), 4);
+    ck_assert_int_eq(end_jobs(world, 400, &declined), status == 404 ? 4 : 1);
     ck_assert_int_eq(end_jobs(world, 1, &accepted), 4);
     ck_assert_uint_eq(now_ms, began_ms); // no job has waited for a probe
     close_world(world);
@@ -835,7 +837,7 @@ void add_lane_tests(Suite *suite) {
     tcase_add_test(tcase, a_slow_safety_net_runs_less_often);
     tcase_add_test(tcase, a_requeue_probes_only_its_own_endpoint);
     tcase_add_test(tcase, endpoints_are_probed_apart);
-    tcase_add_loop_test(tcase, an_endpoint_that_declines_events_is_not_slowed, 0, 2);
+    tcase_add_loop_test(tcase, only_an_endpoint_that_turns_all_requests_away_is_slowed, 0, 3);
     tcase_add_test(tcase, a_process_without_a_session_is_gone_after_a_while);
     tcase_add_test(tcase, a_pause_that_the_former_owner_was_asked_for_holds);
     tcase_add_test(tcase, no_slot_is_held_while_a_name_is_looked_up_again);
