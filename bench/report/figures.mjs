@@ -102,6 +102,8 @@ const PEERS = [
     ['worker', 'four jobs at a time: graphile-worker', 'worker_vs_graphile'],
     ['worker', 'four jobs at a time: pg-boss', 'worker_vs_pgboss'],
     ['worker', 'four jobs at a time: River', 'worker_vs_river'],
+    ['worker', 'jobs in Go, in batches: River', 'worker_go_vs_river_batched'],
+    ['worker', 'jobs in Go, four at a time: River', 'worker_go_vs_river'],
     ['worker', 'jobs in Python: Procrastinate 3.10', 'worker_python_vs_procrastinate'],
     ['kafka', 'a backlog into Kafka: Debezium', 'kafka_vs_debezium'],
     ['kafka', 'commits while events go to Kafka: Debezium', 'kafka_writers_vs_debezium'],

@@ -22,7 +22,7 @@ export const RUNS = {
     },
     shops: { command: 'shops --only shapes,growth --kinds untracked', smoke: '--rounds 1 --orders 20 --shapes store --loads import' },
     ordinary: { command: 'ordinary', smoke: '--seconds 1' },
-    path: { command: 'path --replicas 1,4 --seconds 45', smoke: '--seconds 3' },
+    path: { command: 'path --replicas 1,4 --seconds 20', smoke: '--seconds 3' },
     sse_latency: { command: 'sse_latency --pause 20', smoke: '--rounds 1 --count 20' },
     webhook: { command: 'webhook --only 0ms,100ms --jobs 8000', smoke: '--rounds 1 --jobs 300' },
     https: { command: 'webhook --only https,batched --jobs 10000', smoke: '--rounds 1 --jobs 300' },
