@@ -25,7 +25,8 @@ test('README.md: the file sends the webhook that is printed, and no other', { ti
   const [file] = blocks('README.md', 'yaml');
   writeFileSync(`${folder}/rowbell.yaml`, file.replace(/https:\S+/, `${origin}/hook\n    allow_http: true`));
   const commands = blocks('README.md', 'sh').find(block => block.includes('rowbell apply'));
-  const [secret] = sh(`cd ${folder}\n${commands}\necho $BILLING_SECRET`).match(/whsec_\S+(?=\n$)/);
+  const output = sh(`cd ${folder}; exec 2>&1\n${commands}\necho $BILLING_SECRET`), [secret] = output.match(/whsec_\S+(?=\n$)/);
+  assert.doesNotMatch(output, /warning|create index on/i);
   sql('update orders set total = total + 1');
   const script = blocks('README.md', 'sh').find(block => block.includes('rowbell serve')).replaceAll('8080', await freePort());
   // As on a slow machine, the gateway listens for a while before it is ready.
