@@ -82,11 +82,13 @@ drop trigger if exists templates_of_subscription on rowbell.subscriptions;
 drop trigger if exists body_of_type on rowbell.type_schemas;
 drop trigger if exists body_of_type on rowbell.object_types;
 
+alter table rowbell.attempts_stored add column url_key bigint;
 create table rowbell.former_urls (
   subscription_id int not null,
   since           timestamptz not null,
   until           timestamptz not null,
   url             text not null,
+  url_key         bigint,
   primary key (subscription_id, until)
 );
 create index former_urls_age on rowbell.former_urls (until);

@@ -225,6 +225,10 @@ static bool is_result(const struct attempt_outcome *outcome) {
     return !outcome->unsent && outcome->class != CLASS_LOST;
 }
 
+static bool is_of_former_url(const struct job *job) {
+    return job->version->url_key != job->queue->version->url_key;
+}
+
 // Returns the job's next stage.
 static enum job_stage judge(struct lane *lane, struct job *job, const struct attempt_outcome *outcome) {
     if (outcome->unsent) {
@@ -243,6 +247,7 @@ static enum job_stage judge(struct lane *lane, struct job *job, const struct att
     }
     job_decide(job, outcome, random_next(lane->options.random));
     job->end.ended_ms = lane->now_ms;
+    job->end.of_former_url = is_of_former_url(job);
     deferral_decide(lane, job);
     if (job->end.subject) {
         job->end.is_overtaken = job->end.fate == JOB_POISONED && job->version->subscription.is_pulled;
@@ -346,7 +351,7 @@ void attempt_end(struct lane *lane, struct job *job, const struct attempt_outcom
         job_move(&lane->jobs, job, JOB_ENDED, lane->now_ms);
         return;
     }
-    bool of_former_url = job->version->url_key != job->queue->version->url_key;
+    bool of_former_url = is_of_former_url(job);
     if (is_result(outcome) && !of_former_url) {
         queue_learn(job->queue, outcome, lane->now_ms, random_next(lane->options.random));
     }

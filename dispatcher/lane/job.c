@@ -81,6 +81,7 @@ void job_move(struct job_lists *lists, struct job *job, enum job_stage to, uint6
                                         : queue_take_slot(job->queue, job->bytes, now_ms);
         job->delivery.subscription = &job->version->subscription;
         job->end.started_ms = now_ms;
+        job->end.url_key = job->version->url_key;
     } else if (job->version && !job_stage_holds_slot(to)) {
         chain_count_slot(&job->link, -1);
         lists->sharing -= job->shares_slot;
@@ -169,7 +170,6 @@ void job_decide(struct job *job, const struct attempt_outcome *outcome, double u
     struct job_end *end = &job->end;
     end->fate = outcome->verdict == VERDICT_RETRY ? fate_of_failure(job, outcome, unit) : final_fates[outcome->verdict];
     end->of_customer = is_customers_trouble(job, outcome);
-    end->url_key = job->version->url_key;
     end->pause_ms = outcome->pause_endpoint ? outcome->after_ms : 0;
     end->subject = job->version->subscription.ordered ? job_order_key(job) : nullptr;
     keep_outcome(job, outcome);

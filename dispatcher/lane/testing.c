@@ -19,6 +19,7 @@ static void begin(struct lane *lane, const struct claimed_test *test) {
     job->delivery.subscription = &job->test_version->subscription;
     job->delivery.is_sample = test->is_sample;
     job->end.started_ms = lane->now_ms;
+    job->end.url_key = job->test_version->url_key;
     job_move(&lane->jobs, job, JOB_TESTING, lane->now_ms);
     if (job->test_version->prepared) {
         sink->send(sink->arg, &job->delivery, lane->options.on_outcome, job);

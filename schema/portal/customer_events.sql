@@ -1,11 +1,20 @@
 -- A customer's log of events: those that one of its endpoints has a job or an attempt for, or had at its removal. It
 -- reads the rows of these endpoints, and never walks through the outbox, which is mostly other tenants'.
 
--- Returns the highest `most` seqs below `before` that these endpoints have a job or an attempt for, in descending
--- order. Attempts are kept by their time, so the newest ones only give a floor. All attempts of the events above it
--- began after the floor's event was recorded, with a margin because times rise with seq only roughly.
+-- Returns a time before all attempts of the events from `seq` on, or NULL if no such time is known. It has a margin,
+-- because times rise with seq only roughly.
+create or replace function rowbell.attempts_begin(seq bigint) returns timestamptz
+language plpgsql stable strict set search_path = pg_catalog, pg_temp set enable_seqscan = off as $$
+begin
+  return (select e.occurred_at - interval '1 minute' from rowbell.events e where e.seq <= attempts_begin.seq
+           order by e.seq desc limit 1);
+end $$;
+
+-- Returns the highest `most` seqs between `above` and `before` that these endpoints have a job or an attempt for, in
+-- descending order. Attempts are kept by their time, so the newest ones only give a floor.
 -- Attempts outlive their events, so it passes over those from before the oldest event that is not due for pruning.
-create or replace function rowbell.endpoints_seqs(endpoint_ids int[], before bigint, most int) returns bigint[]
+create or replace function rowbell.endpoints_seqs(endpoint_ids int[], above bigint, before bigint, most int)
+returns bigint[]
 language plpgsql stable set search_path = pg_catalog, pg_temp
 set enable_seqscan = off set enable_bitmapscan = off set plan_cache_mode = force_generic_plan as $$
 declare
@@ -14,28 +23,30 @@ declare
     select e.occurred_at - interval '1 minute' from rowbell.events e
      where e.seq > coalesce((select p.passed_seq from rowbell.pruning p), 0) order by e.seq limit 1);
 begin
+  since := greatest(since, rowbell.attempts_begin(above));
   -- Unlike =, `= any` keeps the subscription in the order, which only the primary key has
   -- (docs/internals/decisions/0006).
   seqs := array(
     select distinct s.seq from unnest(endpoint_ids) as endpoint_id cross join lateral (
-      (select j.event_seq from rowbell.jobs j where j.subscription_id = endpoint_id and j.event_seq < before
+      (select j.event_seq from rowbell.jobs j where j.subscription_id = endpoint_id
+          and j.event_seq > above and j.event_seq < before
         order by j.event_seq desc limit most)
       union all
       (select w.event_seq from rowbell.jobs_waiting w
-        where w.subscription_id = any (array[endpoint_id]) and w.event_seq < before
+        where w.subscription_id = any (array[endpoint_id]) and w.event_seq > above and w.event_seq < before
         order by w.subscription_id desc, w.event_seq desc limit most)
       union all
-      (select r.event_seq from rowbell.removed_jobs r where r.subscription_id = endpoint_id and r.event_seq < before
+      (select r.event_seq from rowbell.removed_jobs r where r.subscription_id = endpoint_id
+          and r.event_seq > above and r.event_seq < before
         order by r.event_seq desc limit most)
       union all
       select a.event_seq from unnest('{true,false}'::boolean[]) as outcome cross join lateral (
         select k.event_seq from rowbell.endpoint_attempts k
          where k.subscription_id = endpoint_id and k.failed = outcome and k.started_at >= since
-           and k.event_seq < before
+           and k.event_seq > above and k.event_seq < before
          order by k.started_at desc limit most) a) as s (seq)
      order by 1 desc limit most);
-  since := greatest(since, (select e.occurred_at - interval '1 minute' from rowbell.events e where e.seq <= seqs[most]
-                             order by e.seq desc limit 1));
+  since := greatest(since, rowbell.attempts_begin(seqs[most]));
   return array(
     select unnest(seqs)
     union
@@ -43,8 +54,40 @@ begin
      cross join lateral (
        select k.event_seq from rowbell.endpoint_attempts k
         where k.subscription_id = endpoint_id and k.failed = outcome and k.started_at >= since
-          and k.event_seq < before and k.event_seq > coalesce(seqs[most], 0) offset 0) a
+          and k.event_seq < before and k.event_seq > coalesce(seqs[most], above) offset 0) a
     order by 1 desc limit most);
+end $$;
+
+-- Returns the highest `most` seqs of a log below `before`, and the last of them if there may be more.
+-- A customer can leave many removed endpoints with the same events, so the nth of those that have many is read for only
+-- an nth of `most`. Together they cost as much as six. The result ends where the first of them was cut.
+create or replace function rowbell.log_seqs(endpoint_ids int[], before bigint, most int,
+                                            out seqs bigint[], out reached bigint)
+language plpgsql stable set search_path = pg_catalog, pg_temp
+set enable_seqscan = off set enable_bitmapscan = off set plan_cache_mode = force_generic_plan as $$
+declare
+  page    constant int := least(most, 101);
+  removed constant int[] := array(select r.subscription_id from rowbell.removed_endpoints r
+                                   where r.subscription_id = any (endpoint_ids) order by r.removed_at desc);
+  id      int;
+  n       int := 1;
+  share   int;
+  more    bigint[];
+begin
+  seqs := rowbell.endpoints_seqs(array(select unnest(endpoint_ids) except select unnest(removed)), 0, before, most);
+  reached := seqs[most];
+  foreach id in array removed loop
+    share := greatest(most / n, page);
+    more := rowbell.endpoints_seqs(array[id], coalesce(reached, 0), before, share);
+    seqs := seqs || more;
+    reached := coalesce(more[share], reached);
+    n := n + (cardinality(more) >= page)::int;
+  end loop;
+  if removed <> '{}' then
+    seqs := array(select distinct seq from unnest(seqs) as seq where seq >= coalesce(reached, 0)
+                   order by 1 desc limit most);
+    reached := coalesce(seqs[most], reached);
+  end if;
 end $$;
 
 -- Returns the ids of the endpoints whose events a link's log has: its present ones, and the last 100 that were removed.
@@ -70,8 +113,8 @@ begin
     select n.id, jsonb_build_object(
              'endpoint_id', s.name, 'kind', s.kind, 'removed', s.is_removed, 'wait', d.wait, 'repeat', d.repeat,
              'state', case when is_waiting then 'waiting' else d.state end,
-             'url', case when is_waiting then s.url else rowbell.endpoint_url_at(n.id, (
-                      select x.started_at from rowbell.attempts_listed(n.id, seq) x
+             'url', case when is_waiting then s.url else rowbell.attempt_url((
+                      select x from rowbell.attempts_listed(n.id, seq) x
                        where not x.failed or d.state <> 'delivered' order by x.started_at desc limit 1)) end)
       from (select m.id from unnest(endpoint_ids) as m (id)
              where rowbell.job_exists(m.id, seq) or exists (select from rowbell.attempts_listed(m.id, seq))
@@ -112,8 +155,8 @@ begin
   return rowbell.id_seqs(words);
 end $$;
 
--- Answers list_events. If the newest events do not fill the page, it looks at 10,000, so a page can be short or empty
--- although it has a cursor. An event that is not on offer matches nothing, or a search would tell what the list hides.
+-- Answers list_events. If the newest events do not fill the page, it looks at up to 10,000, so a page can be short or
+-- empty with a cursor. An event that is not on offer matches nothing, or a search would tell what the list hides.
 create or replace function rowbell.portal_events(link rowbell.portal_links, parameters jsonb) returns jsonb
 language plpgsql stable set search_path = pg_catalog, pg_temp
 set enable_seqscan = off set enable_bitmapscan = off set plan_cache_mode = force_generic_plan as $$
@@ -141,8 +184,11 @@ declare
 begin
   perform rowbell.portal_refuse('invalid', 'until must be later than since.', 'until') where until <= since;
   foreach reach in array array[most + 1, 10000] loop
-    looked := array(select seq from unnest(coalesce(named, rowbell.endpoints_seqs(endpoints, before, reach))) as seq
-                     where seq > lowest and seq < before);
+    if named is null then
+      select l.seqs, case when l.reached > lowest then l.reached end into looked, reached
+        from rowbell.log_seqs(endpoints, before, reach) l;
+    end if;
+    looked := array(select seq from unnest(coalesce(named, looked)) as seq where seq > lowest and seq < before);
     select coalesce(array_agg(m.seq), '{}'), coalesce(array_agg(m.event), '{}') into seqs, events from (
       select n.seq, j.event from unnest(looked) as n (seq) cross join lateral (
         select case when (of_type is null or e.type_id = any (type_ids))
@@ -152,7 +198,7 @@ begin
                     then rowbell.event_json(link, endpoints, e.seq) end
           from rowbell.events e where e.seq = n.seq offset 0) as j (event)   -- offset 0: it is made once
        where j.event is not null limit most + 1) m;
-    reached := case when cardinality(seqs) > most then seqs[most] when named is null then looked[reach] end;
+    reached := case when cardinality(seqs) > most then seqs[most] else reached end;
     exit when cardinality(seqs) > most or reached is null;
   end loop;
   return jsonb_build_object(

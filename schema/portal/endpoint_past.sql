@@ -8,9 +8,10 @@ begin
   if new.settings @> '{"secret_url": true}' and not old.settings @> '{"secret_url": true}' then
     delete from rowbell.former_urls f where f.subscription_id = old.id;
   else
-    insert into rowbell.former_urls (subscription_id, since, until, url)
-      select old.id, h.url_since, clock_timestamp(), rowbell.url_visible(old.settings)
-        from rowbell.subscription_state h where h.subscription_id = old.id and old.settings ? 'url'
+    insert into rowbell.former_urls (subscription_id, since, until, url, url_key)
+      select s.id, h.url_since, clock_timestamp(), rowbell.url_visible(s.settings),
+\ir ../../dispatcher/store/sql/url_key.sql
+        from (select old.*) s, rowbell.subscription_state h where h.subscription_id = old.id and old.settings ? 'url'
       on conflict do nothing;
   end if;
   return coalesce(new, old);
@@ -53,18 +54,32 @@ return case (job).state when 'poisoned' then 'failed'
                         when 'cancelled' then case (job).last_class when 'expired' then 'expired' else 'cancelled' end
        end;
 
--- Returns the URL that an endpoint had at a time, or NULL if that is not known.
-create or replace function rowbell.endpoint_url_at(endpoint_id int, sent_at timestamptz) returns text
+-- Returns the URL that an attempt went to, or NULL if that is not known. Its time gives the URL that the endpoint had.
+-- But dispatchers use the one before until they learn of the change, so the attempt's key decides between the two.
+-- Attempts of earlier releases have no key. Neither has a lost one, whose time is only that of its discovery.
+create or replace function rowbell.attempt_url(entry rowbell.endpoint_attempts) returns text
 language plpgsql stable strict set search_path = pg_catalog, pg_temp
 set enable_seqscan = off set enable_bitmapscan = off set plan_cache_mode = force_generic_plan as $$
 begin
-  return (select case when u.since <= sent_at then u.url end
-            from ((select f.since, f.until, f.url from rowbell.former_urls f
-                    where f.subscription_id = any (array[endpoint_id]) and f.until > sent_at
-                    order by f.subscription_id, f.until limit 1)
-                  union all
-                  select h.url_since, 'infinity', rowbell.url_visible(s.settings)
-                    from rowbell.subscriptions s, rowbell.subscription_state h
-                   where s.id = endpoint_id and h.subscription_id = endpoint_id) u
-           order by u.until limit 1);
+  return (
+    select u.url
+      from (select a.url_key, a.class from rowbell.attempts_stored a
+             where a.event_seq = any (array[entry.event_seq, entry.event_seq - entry.event_seq % :ATTEMPT_BLOCK])
+               and (a.subscription_id, a.attempt, a.started_at) = (entry.subscription_id, entry.attempt, entry.started_at)
+               and entry.event_seq - a.event_seq = any (coalesce(a.batch_offsets, '{0}')) limit 1) sent,
+           ((select f.since, f.until, f.url, f.url_key from rowbell.former_urls f
+              where f.subscription_id = any (array[entry.subscription_id]) and f.until <= entry.started_at
+              order by f.subscription_id desc, f.until desc limit 1)
+            union all
+            (select f.since, f.until, f.url, f.url_key from rowbell.former_urls f
+              where f.subscription_id = any (array[entry.subscription_id]) and f.until > entry.started_at
+              order by f.subscription_id, f.until limit 1)
+            union all
+            select h.url_since, 'infinity', rowbell.url_visible(s.settings),
+\ir ../../dispatcher/store/sql/url_key.sql
+              from rowbell.subscriptions s, rowbell.subscription_state h
+             where s.id = entry.subscription_id and h.subscription_id = entry.subscription_id) u
+     where coalesce(u.url_key = sent.url_key,
+                    sent.class <> 'lost' and u.since <= entry.started_at and u.until > entry.started_at)
+     order by u.until limit 1);
 end $$;

@@ -4,11 +4,12 @@
 --   @subscription_ids  all parameters are arrays with an element for each batch
 --   @seqs              of its first job
 --   @pause_ms          as in job_finish.sql
+--   @url_keys          of each request. The answer of a former URL changes no health
 -- Rows: subscription_id and event_seq of each. Locks: subscription_state rows, SKIP LOCKED.
--- Index: subscription_state_pkey.
+-- Index: subscription_state_pkey, subscriptions_pkey.
 with done as (
-  select * from unnest(@subscription_ids::int[], @seqs::bigint[], @pause_ms::bigint[])
-                as b (subscription_id, event_seq, pause_ms)
+  select * from unnest(@subscription_ids::int[], @seqs::bigint[], @pause_ms::bigint[], @url_keys::bigint[])
+                as b (subscription_id, event_seq, pause_ms, url_key)
 ),
 outcomes as materialized (
   select d.subscription_id, now() + nullif(max(d.pause_ms), 0) * interval '1 millisecond' as not_before,
@@ -16,6 +17,10 @@ outcomes as materialized (
          'a batch has failed, and its events were queued again for smaller batches' as last_error,
          null::text as last_class
     from done d
+   where d.url_key = 0 or d.url_key = (
+           select
+\ir url_key.sql
+             from rowbell.subscriptions s where s.id = d.subscription_id)
    group by d.subscription_id
 ),
 \ir job_finish_health.sql

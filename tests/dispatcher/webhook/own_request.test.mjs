@@ -69,6 +69,39 @@ for (const [name, answer, options] of LATE) {
   }
 }
 
+for (const [name, options] of [['200', {}], ['200 to a batch', { batch_size: 10 }]]) {
+  test(`a late ${name} from a former URL does not end the outage of the new one`, async t => {
+    const { promise: moved, resolve } = Promise.withResolvers();
+    const former = await openReceiver(t, () => moved), present = await openReceiver(t, () => [503]);
+    const site = await shop(t, former.url, options);
+    site.record();
+    await until('it is in flight', () => former.requests.length === 1);
+    site.sql(`select rowbell.set_webhook('w', '{"url": "${present.url}"}')`);
+    site.record(1, 'order.seen');
+    await site.becomes('select count(*) = 1 from rowbell.jobs_waiting');
+    const outage = () => site.sql('select failing_since, last_success_at from rowbell.subscription_state where last_error is not null');
+    const before = outage();
+    resolve([200]);
+    await site.becomes('select count(*) = 1 from rowbell.attempts where status = 200');
+    assert.match(before, /^\d.*\|$/);
+    assert.equal(outage(), before);
+  });
+}
+
+test('a batch that a former URL has refused is split without harm to the new one', async t => {
+  const { promise: moved, resolve } = Promise.withResolvers();
+  const former = await openReceiver(t, () => moved), present = await openReceiver(t);
+  const site = await shop(t, former.url, { batch_size: 10, statuses: { 422: 'reject' } });
+  site.record(2);
+  await until('both are in flight', () => former.requests.map(it => it.body).join().match(/order\.paid/g)?.length === 2);
+  // Without triggers no hint is sent, so the answer arrives before the dispatcher has read the change.
+  psql(site.superuserUrl, `set session_replication_role = replica;
+    update rowbell.subscriptions set settings = settings || '{"url": "${present.url}"}' where name = 'w'`);
+  resolve([422]);
+  await site.becomes(ALL_ARRIVED);
+  assert.equal(site.sql('select count(*) from rowbell.subscription_state where last_failure_at is not null'), '0');
+});
+
 for (const wasFailing of [false, true]) {
   test(`refusals of one type leave an endpoint its concurrency${wasFailing ? ', also after a probe' : ''}`, async t => {
     let held = 0;

@@ -72,6 +72,21 @@ test('each delivery and attempt keeps its URL, and a removed endpoint its events
   });
 });
 
+test('an attempt between a change of the URL and its commit shows the URL that got it', { ...HANG, ...LONG }, async t => {
+  const { admin, app, link, receiver } = await shop(t, { delivers: true });
+  const acme = await link('acme', { options: REJECTS }), at = await acme.add();
+  await app('begin');
+  await app('select rowbell.set_webhook($1, $2)', at.endpoint, { url: `${receiver.url}/second` });
+  for (const [id, status] of [[1, 200], [2, 409], [3, 200]]) {
+    if (id === 3) await app('commit');
+    receiver.status = status;
+    await admin("insert into orders values ($1, 'acme', 1)", id);
+    await acme.attempts(at, id);
+  }
+  assert.deepEqual(receiver.got.map(({ path }) => path), ['/acme', '/acme', '/second']);
+  assert.deepEqual(await log(acme), ['orders/3 delivered /second', 'orders/2 failed /acme', 'orders/1 delivered /acme']);
+});
+
 test('a former URL is not shown to the next customer, nor once the URL is a secret', { ...HANG, ...LONG }, async t => {
   const { admin, app, link, receiver } = await shop(t, { delivers: true });
   const acme = await link('acme'), [given, hidden] = [await acme.add(), await acme.add()];
@@ -142,4 +157,39 @@ test('the log reads no more beside 10,000 endpoints with a month of history, hal
     commit`);
   const beside = await rowsRead();
   assert.ok(alone > 60 && beside <= 1.2 * alone, `${alone} and ${beside} rows`);
+});
+
+test('100 removed endpoints with the same events cost a search as much as a few, and it finds all', { ...HANG, ...LONG }, async t => {
+  const { admin, link } = await shop(t), acme = await link('acme', { types: ['audit.seen'], include: [] });
+  await admin(`select rowbell.record('audit.seen', 'n/' || n % 1000, '{}', 'acme') from generate_series(1, 10500) n`);
+  /** Only the first has the events of n/7. @param {number} first @param {number} last */
+  const remove = (first, last) => admin(`
+    insert into rowbell.removed_endpoints (subscription_id, name, kind, owner, customer, scope)
+      select 1000 + n, 'ep_' || n, 'webhook', 'shop', 'acme', 'acme' from generate_series(${first}, ${last}) n;
+    insert into rowbell.removed_jobs select 1000 + n, e.seq, 'cancelled' from generate_series(${first}, ${last}) n, rowbell.events e
+     where e.subject <> 'n/7' or n = 1`);
+  async function rowsRead() {
+    const count = async () => Number((await admin(`select pg_stat_get_xact_tuples_returned(indexrelid) as rows from pg_index
+      where indrelid = 'rowbell.removed_jobs'::regclass and indisprimary`))[0].rows);
+    await admin('begin');
+    const before = await count();
+    await acme.ok('list_events', { search: 'absent' }, null, { session: admin });
+    const read = await count() - before;
+    await admin('commit');
+    return read;
+  }
+  await remove(1, 1);
+  const one = await rowsRead();
+  await remove(2, 100);
+  const all = await rowsRead();
+  assert.ok(one >= 10_000 && all <= 7 * one, `${one} and ${all} rows`);
+
+  await admin('delete from rowbell.removed_endpoints where subscription_id > 1004');
+  let found = 0, pages = 0;
+  for (let cursor; cursor !== null; pages++) {
+    const page = await acme.ok('list_events', { search: 'n/7', cursor });
+    found += page.data.length;
+    cursor = page.next_cursor;
+  }
+  assert.ok(found === 11 && pages > 2, `${found} events on ${pages} pages`);
 });

@@ -4,7 +4,8 @@
 #include "tests/system/work/world.h"
 
 #define FINISH(id)                                                                                                     \
-    "execute finish('{" id "}', '{1}', '{2}', '{1}', '{1}', null, null, null, null, null, null, null, null, '{0}')"
+    "execute finish('{" id "}', '{1}', '{2}', '{1}', '{1}', null, null, null, null, null, null, null, null, '{0}', "   \
+    "'{0}')"
 #define CLAIMS "'{2,3}', '{9,9}', '{999999,999999}', '{0,0}', '{9,9}', versions(), 4, 1000000, '{}', false, 1000"
 #define BOTH "(" CLAIMS ")"
 
