@@ -1,6 +1,6 @@
 // dev/test says what it cannot find: a run of no test must not look like one in which nothing failed.
 import assert from 'node:assert/strict';
-import { spawnSync } from 'node:child_process';
+import { execFileSync, spawnSync } from 'node:child_process';
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { basename } from 'node:path';
@@ -15,6 +15,13 @@ const devTest = (...words) => {
   const { status, stdout, stderr } = spawnSync(`${root}dev/test`, [...built, '--no-build', ...words], { encoding: 'utf8', env });
   return { status, text: stdout + stderr };
 };
+
+/** A run builds only the test programs that it has chosen, so `--suite docs` lacks the one of this file. @param {string} file */
+function buildProgramOf(file) {
+  const build = process.env.ROWBELL_TEST_BIN;
+  const plan = execFileSync('python3', ['-B', `${root}dev/test_plan.py`, '--build', build, file], { encoding: 'utf8' });
+  execFileSync('ninja', ['-C', build, ...plan.match(/(?<=^build )tests\/test-.*/gm)]);
+}
 
 test('dev/test: a misspelt filter or suite is an error that names it', { timeout: 300_000 }, () => {
   const suite = devTest('--suite', 'unit', '--suite', 'relais');
@@ -39,6 +46,7 @@ test('dev/test: a path chooses the tests of a source folder, or of one file in a
 
   const passed = (...words) => Number(/^(\d+) passed, 0 failed/m.exec(devTest(...words).text)[1]);
   const program = 'tests/common/unit/main.c', file = 'tests/common/unit/base/test_buffer.c';
+  buildProgramOf(program);
   const [ofFile, ofOthers] = [passed(file), passed(program, '--without', file)];
   assert.ok(ofFile > 0 && ofOthers > 0);
   assert.equal(ofFile + ofOthers, passed(program));
@@ -46,6 +54,7 @@ test('dev/test: a path chooses the tests of a source folder, or of one file in a
 
 test('dev/test: a test that needs a newer server is named and counted as skipped', { timeout: 300_000 }, () => {
   const name = 'a_transaction_timeout_of_the_database_does_not_end_a_migration';
+  buildProgramOf('tests/system/hostile/test_migrate.c');
   const { status, text } = devTest('tests/system/hostile/test_migrate.c', '--filter', name);
   assert.equal(status, 0, text);
   if (Number(/\(PostgreSQL\) (\d+)/.exec(text)[1]) >= 17) {

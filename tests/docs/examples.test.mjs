@@ -40,6 +40,7 @@ const OTHER_PAGES = {
   'workers.md': 'tests/schema/workers/guide.test.mjs',
   'python.md': 'tests/python',
   'django.md': 'tests/python',
+  'go.md': 'tests/go/package.test.mjs',
   'serializer.md': 'tests/python/serializer.test.mjs',
   'portal.md': 'tests/portal/guide.test.mjs',
   'rotation.md': 'tests/docs/rotation.test.mjs',
