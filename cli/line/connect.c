@@ -48,6 +48,10 @@ const char *cli_message_shown(const char *text) {
 static void print_notice(void *arg, const PGresult *result) {
     const char *message = PQresultErrorField(result, PG_DIAG_MESSAGE_PRIMARY);
     fprintf(stderr, "rowbell: %s\n", message ? cli_message_shown(message) : "notice");
+    const char *hint = PQresultErrorField(result, PG_DIAG_MESSAGE_HINT);
+    if (hint) {
+        fprintf(stderr, "  %s\n", hint);
+    }
 }
 
 // ---- statements

@@ -63,7 +63,9 @@ static bool add_pattern(void *patterns, const char *pattern) {
     }
     const char *meant = broker_kind_name(url.kind);
     return strcmp(meant, name) == 0 ||
-           error_set(ret_error, ERROR_USAGE, "this URL is for %s: see rowbell subscription add %s --help", meant, name);
+           error_set(ret_error, ERROR_USAGE,
+                     "this URL is for %s: use rowbell subscription add %s, or see rowbell subscription add %s --help",
+                     meant, meant, name);
 }
 
 // Reads the URL argument, and checks that the flags without a default are given.

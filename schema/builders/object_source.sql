@@ -384,7 +384,8 @@ begin
   source := rowbell.type_source_checked(nullif(source, 'null'));
   if declared.id is null or declared.published_id is not null or starts_with(type_name, 'rowbell.') then
     raise exception 'rowbell.set_type_source: % is not a declared type', quote_nullable(type_name)
-      using errcode = 'undefined_object', hint = 'Call rowbell.declare_type first.';
+      using errcode = 'undefined_object',
+            hint = 'Call rowbell.declare_type first. A row change has no source: choose another name.';
   elsif not rowbell.may_manage(caller, declared.owner) then
     raise exception 'rowbell.set_type_source: % was declared by another role', quote_literal(type_name)
       using errcode = 'insufficient_privilege', hint = 'Only its owner or an operator may change it.';

@@ -99,7 +99,8 @@ begin
   if source.relation is null then
     return format('the joined table %s is not published', source.name);
   elsif cardinality(source.key) = 0 then
-    return format('the joined table %s has no key: add a primary key, or publish it with unique columns as its key',
+    return format('the joined table %s has no key: add a primary key and run rowbell table set %1$s --unset key, '
+                  'or publish it with unique columns as its key',
                   source.name);
   elsif narrowed is not null and source.scope is null and source.shared is not true
         and rowbell.narrowing_column(source, rowbell.join_root(settings)) is null then

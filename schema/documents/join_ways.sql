@@ -130,7 +130,8 @@ begin
              'and %3$s(COLUMN) a column of %4$s', referring.name, missing, goal.name, origin.name)
     when cardinality(key) = 0 then
       format('table %s has no key that %I could refer to: '
-             'add a primary key, or publish it with unique columns as its key', referred.name, link[1])
+             'add a primary key and run rowbell table set %1$s --unset key, '
+             'or publish it with unique columns as its key', referred.name, link[1])
     when cardinality(key) > 1 then
       format('the key of table %s has several columns (%s), so %I alone cannot refer to it: add a foreign key',
              referred.name, array_to_string(key, ', '), link[1])

@@ -24,7 +24,8 @@ begin
       then concat('no table is published as ', publication.name,
                   coalesce(rowbell.unpublished_advice(publication.name), ': rowbell table list shows the names'))
     when publication.key = '{}'
-      then format('table %s has no key: add a primary key, or publish it with unique columns as its key',
+      then format('table %s has no key: add a primary key and run rowbell table set %1$s --unset key, '
+                  'or publish it with unique columns as its key',
                   publication.name)
     when publication.capture <> 'rows'
       then format('the events of table %s name no row: %s', publication.name,

@@ -109,7 +109,8 @@ begin
   perform rowbell.publish_share_webhook(wanted);
   if wanted.key = '{}' and options ->> 'key' is null and wanted.capture = 'rows' and was.key is distinct from '{}' then
     raise warning 'rowbell.publish: table % has no primary key, so its events name no row, and it cannot be indexed',
-      wanted.relation using hint = 'Add one, or give unique columns as its key.';
+      wanted.relation
+      using hint = 'Add one and run rowbell table set TABLE --unset key, or give unique columns as its key.';
   end if;
 
   -- For an entry, its file or its command has derived the columns to watch (apply/plan_derived.sql).

@@ -53,7 +53,8 @@ begin
    limit 1;
   if found then
     raise exception '%: table % has no key, so its rows cannot be documents', called, quote_literal(keyless)
-      using errcode = 'invalid_parameter_value', hint = 'Publish it with a primary key, or with key => ''{...}''.';
+      using errcode = 'invalid_parameter_value',
+            hint = 'Add a primary key and run rowbell table set TABLE --unset key, or publish it with key => ''{...}''.';
   end if;
   for source in
       select p.* from rowbell.published_tables() p

@@ -24,7 +24,7 @@ begin
   end if;
   if found_row.kind in ('builder', 'tracker') then
     raise exception 'rowbell.remove_subscription: % builds object events', quote_literal(found_row.name)
-      using errcode = 'feature_not_supported', hint = 'It goes with its last type: remove the sources of its types.';
+      using errcode = 'feature_not_supported', hint = 'Remove the sources of its types. Dispatchers then remove it, after its last job.';
   elsif exists (select from rowbell.streams st where st.subscription_id = found_row.id) then
     raise exception 'rowbell.remove_subscription: % feeds the stream', quote_literal(found_row.name)
       using errcode = 'object_in_use', hint = 'Pause it instead, or run: rowbell stream off';

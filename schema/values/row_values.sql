@@ -187,8 +187,8 @@ begin
     raise exception 'rowbell: no table of subscription % includes the column %',
       subscription.name, array_to_string(unknown, ', ')
       using errcode = 'invalid_parameter_value',
-            hint = concat('Its owner adds it first: rowbell table set TABLE --include COLUMN,...',
-                          rowbell.rehearsal_hint());
+            hint = concat('Its owner adds it first, and names the included columns again: '
+                          'rowbell table set TABLE --include COLUMN,...', rowbell.rehearsal_hint());
   end if;
   unknown := rowbell.values_newly_dropped(was, subscription, tables_before);
   if unknown <> '{}' then

@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
-import { mkdtempSync, readFileSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
+import { globSync, mkdtempSync, readFileSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { after, test } from 'node:test';
 import { PAGES } from '../support/pages.mjs';
@@ -87,6 +87,14 @@ const CHECKS = readdirSync(`${root}schema/status`).map(name => `schema/status/${
 
 test('the CLI accepts each command in the advice of doctor', () => {
   assertAccepted(CHECKS.flatMap(path => mentionsIn(path, read(path).replace(/^ *--.*/gm, ''))), 10);
+});
+
+// A message has no backticks. Its command is the program, a noun, a verb if that is followed by no other word, and flags.
+test('the CLI accepts each command in a message of the schema or the CLI', () => {
+  const command = new RegExp(String.raw`\b(?:[Rr]un|[Ss]ee|[Uu]se|with|:) rowbell ((?:${NOUNS.join('|')}) [a-z][a-z-]+|[a-z]+)(?: (?:%\S*[sLI]|[A-Z]+))?((?: --[a-z-]+)?)`, 'g');
+  const files = globSync(['schema/**/*.sql', 'cli/**/*.c'], { cwd: root });
+  assertAccepted(files.flatMap(place => [...read(place).replace(/^ *(--|\/\/).*/gm, '').replace(/(['"])\n *\1/g, '').matchAll(command)]
+    .map(([, words, flag]) => ({ place, words: wordsOf(words + flag), isWhole: false }))), 80);
 });
 
 // A remedy is an array of words: '{timer,list}', or array['backfill', 'start', s.name]. Each expression in it stands for

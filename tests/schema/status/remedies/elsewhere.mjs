@@ -1,4 +1,13 @@
-// The findings without a row in findings.mjs.
+// The findings and the hints that have no row.
+import assert from 'node:assert/strict';
+import { readFileSync } from 'node:fs';
+import { root } from '../../../support/world.mjs';
+
+/** @param {string[]} test its file and its name */
+export function assertTestExists([file, name]) {
+  const heads = readFileSync(`${root}tests/${file}`, 'utf8').match(/^(START_TEST|test)\(.*/gm) ?? [];
+  assert.ok(heads.some(head => head.includes(name)), `${file} has no test "${name}"`);
+}
 
 const NIGHT = 'schema/status/night/night.test.mjs';
 const STATUS = 'schema/status/test_status.c';
@@ -80,4 +89,32 @@ export const NOT_FOLLOWED = {
   'notification queue fills up': 'it needs 4 GB of notifications before PostgreSQL 17',
   'old prepared transaction': 'it needs a transaction that was prepared an hour ago, and no statement changes that time',
   'half copied': 'the remedy only shows the tables; the repair is that of PostgreSQL\'s publication',
+};
+
+const VERIFY = 'cli/index/test_verify.c';
+const DELETES = ['schema/erasure/cases.test.mjs', 'an undelivered delete is named, wherever it waits, and only --force cancels it'];
+
+/** As FOLLOWED, for hints. @type {Record<string, string[]>} */
+export const HINTS_FOLLOWED = {
+  'refuse_unowned | migrate --owner': ['release/upgrade/upgrade.test.mjs', 'a group that a login only switches to keeps what it was granted by hand'],
+  'body_roles_next | Grant that role': ['portal/sql/type_bodies.test.mjs', 'the webhooks of a second login keep the body of a type'],
+  'erasure_await | --force': DELETES,
+  'erasure_check | --force': DELETES,
+  'environment_claim | Drop its replication subscription': ['cli/copies.test.mjs', 'a logical subscriber captures nothing, and delivers after its switch-over'],
+  'environment_set | Restart every dispatcher': ['cli/environment.test.mjs', 'a running dispatcher keeps others from marking'],
+  'verify_lock | Connect as an operator who has SELECT': [VERIFY, 'an_operator_verifies_only_the_tables_that_it_may_read'],
+  'verify_lock | add --trust': [VERIFY, 'the_code_of_a_table_s_owner_runs_only_if_this_login_trusts_it'],
+  'publish_check_table | Only plain tables of the coordinator': ['schema/capture/citus.test.mjs', 'plain tables of the coordinator are captured'],
+  'publish_check_hypertable | without associated_schema_name': ['schema/capture/timescale.test.mjs', 'a hypertable stays captured while it gets chunks'],
+  'tenant_finish | end its open transactions': MOVE,
+};
+
+/** As NOT_FOLLOWED, for hints. @type {Record<string, string>} */
+export const HINTS_NOT_FOLLOWED = {
+  'portal_refuse | hint = code': 'this hint is no remedy; it carries the code of a problem to the portal',
+  'erase_step | Erase again when it has ended': 'it is raised only after two minutes of waiting',
+  'publish_check_columns | make it STORED': 'virtual columns need PostgreSQL 18, and these rows run on each version',
+  'verify_subscription | Connect to the primary': 'it needs a standby, and its remedy is what each test of index verify does',
+  'publish_cascades | As the owner of': 'only PostgreSQL 18 needs that trigger, and these rows run on each version',
+  'replay_counted | Clients send Last-Event-ID': 'it names what a browser does by itself, which the tests of G5 cover',
 };

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
 import { root, until } from '../../../support/world.mjs';
-import { FOLLOWED, NOT_FOLLOWED } from './elsewhere.mjs';
+import { assertTestExists, FOLLOWED, NOT_FOLLOWED } from './elsewhere.mjs';
 import { FINDINGS } from './findings.mjs';
 import { asSuperuser, openSite } from './site.mjs';
 
@@ -11,10 +11,7 @@ test('each finding has a row, another test, or a reason', () => {
   const defined = readFileSync(`${root}common/rules/findings.def`, 'utf8').match(/(?<=^FINDING\(")[^"]+/gm) ?? [];
   const listed = [...new Set(FINDINGS.map(([problem]) => problem)), ...Object.keys(FOLLOWED), ...Object.keys(NOT_FOLLOWED)];
   assert.deepEqual(listed.toSorted(), defined.toSorted());
-  for (const [problem, [file, name]] of Object.entries(FOLLOWED)) {
-    const heads = readFileSync(`${root}tests/${file}`, 'utf8').match(/^(START_TEST|test)\(.*/gm) ?? [];
-    assert.ok(heads.some(head => head.includes(name)), `${problem}: ${file} has no test "${name}"`);
-  }
+  Object.values(FOLLOWED).forEach(assertTestExists);
 });
 
 for (const [problem, { cause, first = [], then = [], needsSuperuser }] of FINDINGS) {

@@ -1,4 +1,4 @@
-// A small shop for one row of findings.mjs or refusals.mjs, and the steps that such a row is made of.
+// A small shop for the rows of findings and refusals, and the steps that such a row is made of.
 import assert from 'node:assert/strict';
 import { execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -17,7 +17,7 @@ import { psql } from '../../../support/world.mjs';
  */
 
 const SAVED = { from: 'orders', columns: ['status'] };
-const json = (/** @type {object} */ value) => pg.escapeLiteral(JSON.stringify(value));
+export const json = (/** @type {object} */ value) => pg.escapeLiteral(JSON.stringify(value));
 export const source = (/** @type {object} */ keys = {}) =>
   `select rowbell.set_type_source('order.saved', ${json({ ...SAVED, ...keys })})`;
 export const hook = (/** @type {object} */ keys) => `select rowbell.set_webhook('hook', ${json(keys)})`;
@@ -35,7 +35,9 @@ const SHOP = `create type state as enum ('open', 'paid');
   select rowbell.declare_type(t, webhook => true) from unnest('{order.paid,order.saved}'::text[]) t`;
 
 /** @type {(sql: string) => Step} */
-export const asSuperuser = sql => site => void psql(site.superuserUrl, sql);
+export const asSuperuser = sql => async site => void await site.superuser(sql);
+/** @type {(role: string, sql: string) => Step} */
+export const as = (role, sql) => asSuperuser(`set role ${role}; ${sql}`);
 /** Stores what is refused today. @type {(sql: string) => Step} */
 export const stored = sql => asSuperuser(asEarlierRelease(`set role you; ${sql}`));
 /** The command or statement that a text has, as it is printed there. @type {(pattern: RegExp) => Step} */
@@ -45,6 +47,9 @@ export const printed = pattern => (_, said) => {
 };
 /** @type {(status: number) => Step} */
 export const answers = status => site => void (site.receiver.status = status);
+
+/** Calls a step, and the steps that it returns. @type {(step: unknown, site: object, said: unknown) => Promise<unknown>} */
+const lineOf = async (step, site, said) => (typeof step === 'function' ? lineOf(await step(site, said), site, said) : step);
 
 /** The webhook `hook` gets order.* of the scope `a`. @param {import('node:test').TestContext} t */
 export async function openSite(t) {
@@ -61,20 +66,35 @@ export async function openSite(t) {
     ...shop,
     receiver,
     stops,
-    /** @param {Step[]} steps @param {unknown} [said] */
+    superuser: (/** @type {string} */ sql) => psql(shop.superuserUrl, sql),
+    /** Returns what the commands have printed. @param {Step[]} steps @param {unknown} [said] */
     async take(steps, said) {
+      let output = '';
       for (const step of steps) {
-        const line = typeof step === 'function' ? await step(site, said) : step;
+        const line = await lineOf(step, site, said);
         if (typeof line !== 'string') continue;
-        if (line.startsWith('rowbell')) await promisify(execFile)('bash', ['-ec', line], { env, cwd: shop.folder });
-        else shop.sql(line);
+        if (line.startsWith('rowbell')) {
+          const { stdout, stderr } = await promisify(execFile)('bash', ['-ec', line], { env, cwd: shop.folder });
+          output += stdout + stderr;
+        } else {
+          shop.sql(line);
+        }
       }
+      return output;
     },
-    /** @param {string} program */
-    start(program) {
-      const child = spawn(`rowbell-${program}`, { env, stdio: 'ignore' }), closed = once(child, 'close');
+    /** @param {string} program @param {object} [variables] */
+    start(program, variables) {
+      const child = spawn(`rowbell-${program}`, { env: { ...env, ...variables }, stdio: 'ignore' }), closed = once(child, 'close');
       stops.push(() => child.kill('SIGKILL') && closed);
       return child;
+    },
+    /** Copies the database. Later commands use the copy. @param {string} name */
+    copy(name, { withData = true } = {}) {
+      const server = shop.superuserUrl.replace(/\w+$/, 'postgres');
+      psql(server, `create database ${name} owner you template ${withData ? env.PGDATABASE : 'template1'}`);
+      if (!withData) shop.sh(`pg_dump --schema-only ${shop.superuserUrl} | psql -qX1 ${server.replace(/postgres$/, name)}`);
+      stops.push(() => psql(server, `drop database ${name} with (force)`));
+      Object.assign(env, { PGDATABASE: name, DATABASE_URL: shop.url.replace(/\w+$/, name) });
     },
     /** Runs statements in a superuser's session that stays open. @param {string} sql */
     async hold(sql, url = shop.superuserUrl) {
@@ -82,10 +102,40 @@ export async function openSite(t) {
       await client.connect();
       stops.push(() => client.end());
       await client.query(sql);
+      return client;
     },
   };
   return site;
 }
 
+/**
+ * A site for steps in SQL, which all run in one session. So a row can be a transaction that is rolled back.
+ * @param {import('node:test').TestContext} t
+ */
+export async function openSession(t) {
+  const site = await openSite(t), client = new pg.Client(site.superuserUrl);
+  const text = ({ message, detail, hint }) => [message, detail, hint].filter(Boolean).join('\n');
+  let warnings = '';
+  await client.on('notice', notice => (warnings += `${text(notice)}\n`)).connect();
+  site.stops.push(() => client.end());
+  const session = {
+    query: (/** @type {string} */ sql) => client.query(sql),
+    superuser: (/** @type {string} */ sql) => client.query(`savepoint step; reset role; ${sql}`).catch(async error => {
+      await client.query('rollback to step');
+      throw Object.assign(new Error(`${sql}\n${text(error)}`), { stderr: text(error) });
+    }),
+    /** Returns the warnings. @param {Step[]} steps @param {unknown} [said] */
+    async take(steps, said) {
+      warnings = '';
+      for (const step of steps) {
+        const line = await lineOf(step, session, said);
+        if (typeof line === 'string') await session.superuser(`set role you; ${line}`);
+      }
+      return warnings;
+    },
+  };
+  return session;
+}
+
 /** Starts a relay and a dispatcher. @type {Step} */
-export const processes = site => ['relay', 'dispatcher'].forEach(site.start);
+export const processes = site => ['relay', 'dispatcher'].forEach(program => site.start(program));
