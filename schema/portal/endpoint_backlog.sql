@@ -16,7 +16,8 @@ begin
   select count(*) filter (where job.is_new and job.state in ('waiting', 'held')), jsonb_build_object(
            -- A job whose condition has no result fails without an attempt, so only this number tells of it.
            'failed_events', least(count(*) filter (where job.state = 'poisoned'), most),
-           'expired_events', least(count(*) filter (where job.last_class = 'expired' and job.state = 'cancelled'), most),
+           'expired_events',
+           least(count(*) filter (where job.last_class = 'expired' and job.state = 'cancelled'), most),
            'expired', coalesce((select x.expired from rowbell.expiries x where x.subscription_id = endpoint_id), 0))
     into waiting, gap
     from (select true as is_new, n.* from newest n

@@ -65,7 +65,8 @@ begin
     select u.url
       from (select a.url_key, a.class from rowbell.attempts_stored a
              where a.event_seq = any (array[entry.event_seq, entry.event_seq - entry.event_seq % :ATTEMPT_BLOCK])
-               and (a.subscription_id, a.attempt, a.started_at) = (entry.subscription_id, entry.attempt, entry.started_at)
+               and (a.subscription_id, a.attempt, a.started_at)
+                   = (entry.subscription_id, entry.attempt, entry.started_at)
                and entry.event_seq - a.event_seq = any (coalesce(a.batch_offsets, '{0}')) limit 1) sent,
            ((select f.since, f.until, f.url, f.url_key from rowbell.former_urls f
               where f.subscription_id = any (array[entry.subscription_id]) and f.until <= entry.started_at

@@ -54,7 +54,8 @@ begin
   if found then
     raise exception '%: table % has no key, so its rows cannot be documents', called, quote_literal(keyless)
       using errcode = 'invalid_parameter_value',
-            hint = 'Add a primary key and run rowbell table set TABLE --unset key, or publish it with key => ''{...}''.';
+            hint = 'Add a primary key and run rowbell table set TABLE --unset key, '
+                   'or publish it with key => ''{...}''.';
   end if;
   for source in
       select p.* from rowbell.published_tables() p
