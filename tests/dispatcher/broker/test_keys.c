@@ -124,6 +124,8 @@ START_TEST(the_short_key_has_no_tombstones_in_a_topic_of_several_tables) {
     expect_sql(found, "0");
     sql_run(conn, "update rowbell.subscriptions set settings = settings || '{\"topic\": \"old\"}' where name = 'bus'");
     expect_sql(found, "1");
+    expect_status(RUN("subscription", "set", "bus", "--key", "{aggregate}/{key}"), 0);
+    expect_sql(found, "0");
 }
 
 START_TEST(the_short_key_is_shared_unless_the_topic_or_the_subscription_tells_the_table_and_the_tenant) {

@@ -18,6 +18,7 @@ const SWITCH_OVER = ['cli/migrate/test_subscriber.c', 'a_whole_copy_keeps_its_ta
 
 /** The file and the name of a test that raises the finding, and follows its remedy. @type {Record<string, string[]>} */
 export const FOLLOWED = {
+  'tombstones hit other rows': ['dispatcher/broker/test_keys.c', 'the_short_key_has_no_tombstones_in_a_topic_of_several_tables'],
   'database is a copy': ['cli/environment.test.mjs', 'a restored dump calls no customer, before and after it is adopted'],
   'no process': [NIGHT, 'the relay has stopped'],
   'browsers are turned away': ['gateway/auth/test_health.c', 'doctor_reports_a_failing_callout_but_no_strangers'],
