@@ -406,6 +406,9 @@ static size_t transaction_end(json_object *steps, size_t first) {
         }
     }
     int output = dup(STDOUT_FILENO);
+    if (output < 0) {
+        return error_set(ret_error, ERROR_IO, "cannot use stdout: %m");
+    }
     dup2(STDERR_FILENO, STDOUT_FILENO);
     bool ok = run_migrate(&migration, ret_error);
     fflush(stdout);

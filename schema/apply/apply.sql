@@ -136,7 +136,16 @@ begin
   elsif step.object = 'subscription' then
     perform rowbell.step_apply_subscription(step);
   elsif step.object = 'schedule' then
-    perform rowbell.step_apply_schedule(step);
+    perform rowbell.cancel_timer(step.timer, ticket => rowbell.ticket_of(step.caller)) where step.timer is not null;
+    if step.action in ('add', 'change') then
+      perform rowbell.add_schedule(
+        step.name, o ->> 'cron', o ->> 'type', coalesce(o ->> 'zone', 'UTC'), o -> 'data', o ->> 'scope',
+        o ->> 'subject', (o ->> 'catch_up')::int, (o ->> 'owner')::name, ticket => rowbell.ticket_of(step.caller))
+         from (select step.options) as given (o);
+      perform rowbell.set_schedule(
+        step.name, jsonb_build_object('latest_only', step.options -> 'latest_only'), step.options ->> 'scope',
+        (step.options ->> 'owner')::name, ticket => rowbell.ticket_of(step.caller));
+    end if;
   elsif step.published is not null then
     perform rowbell.unpublish_dropped_as(step.published, rowbell.ticket_of(step.caller));
   elsif step.action = 'remove' then

@@ -122,24 +122,3 @@ begin
               where rowbell.timer_team_warning(wanted.owner, step.name, wanted.scope, step.timer) is not null);
   return step;
 end $$;
-
--- INTERNAL for everybody. Public functions call it with their caller's rights.
--- Carries out the step of a schedule.
-create or replace function rowbell.step_apply_schedule(step rowbell.plan_step) returns void
-language plpgsql set search_path = pg_catalog, pg_temp as $$
-declare
-  options constant jsonb := step.options;
-begin
-  if step.timer is not null then
-    perform rowbell.cancel_timer(step.timer, ticket => rowbell.ticket_of(step.caller));
-  end if;
-  if step.action in ('add', 'change') then
-    perform rowbell.add_schedule(
-      step.name, options ->> 'cron', options ->> 'type', coalesce(options ->> 'zone', 'UTC'), options -> 'data',
-      options ->> 'scope', options ->> 'subject', (options ->> 'catch_up')::int, (options ->> 'owner')::name,
-      ticket => rowbell.ticket_of(step.caller));
-    perform rowbell.set_schedule(
-      step.name, jsonb_build_object('latest_only', options -> 'latest_only'), options ->> 'scope',
-      (options ->> 'owner')::name, ticket => rowbell.ticket_of(step.caller));
-  end if;
-end $$;

@@ -10,10 +10,11 @@ declare
   lacks    constant text[] := array(
     select unnest(columns) except select unnest(rowbell.included_names(publication)) order by 1);
   is_net   constant boolean := rowbell.published_is_net(publication);
-  -- Net changes need the values of at least one column.
+  -- Net changes need the values of at least one column. A file that has the type derives one.
   included constant text[] := case
     when lacks <> '{}' then rowbell.published_include(rowbell.published_written(publication), false) || lacks
-    when publication.include is null or not is_net and (rowbell.published_written(publication)).include is null
+    when publication.include is null
+         or not is_net and (rowbell.published_written(publication)).include is null and not rowbell.is_rehearsal()
       then publication.key::text[] end;
 begin
   return case

@@ -91,7 +91,8 @@ test('python: from a git URL and from an sdist, the package has the SQL of the C
     'show.py': `import sys, rowbell.schema
 print(rowbell.schema.install_sql(sys.argv[1] == "roles", sys.argv[2:]))`,
   });
-  for (const part of ['python', 'meson.build', 'migrations', 'schema', 'common', 'cli/sql', 'cli/migrate/sql', 'relay/sql']) {
+  for (const part of ['python', 'meson.build', 'migrations', 'schema', 'common', 'cli/sql', 'cli/migrate/sql', 'relay/sql',
+                      'dispatcher/store/sql']) {
     cpSync(root + part, `${q.cwd}/source/${part}`, { recursive: true, filter: path => !/\/(build|__pycache__|.*\.egg-info|.*\.c)$/.test(path) });
   }
   const files = folder => readdirSync(`${q.cwd}/${folder}`, { recursive: true }).sort();

@@ -75,7 +75,7 @@ test('watch gets the links of types and the columns of becomes, for as long as t
   p.sql('insert into orders (id) values (1)');
   assert.deepEqual(jobsOf(p, `update orders set status = 'paid'`).map(job => job.type), ['order.paid']);
 
-  assert.throws(() => p.sql(`select rowbell.set_published('orders', '{"watch": ["total", "shop_id"]}')`), /does not watch status.*type order.paid/);
+  assert.throws(() => p.sql(`select rowbell.set_published('orders', '{"watch": ["total", "shop_id"]}')`), /type order.paid: table orders does not watch status/);
   psql(p.superuserUrl, asEarlierRelease(`select rowbell.set_published('orders', '{"watch": ["total", "shop_id"]}')`));
   assert.match((await p.exits(5, 'doctor')).out, /object type misses its change[^]*does not watch status/);
   await converge(p, file({ 'order.paid': { ...paid, operations: ['create'] } }, tables));
@@ -132,7 +132,7 @@ test('what was derived stays for waiting changes, and for an index', HANG, async
   const p = await shop(t), search = { search: { kind: 'index', target: 'postgres', types: ['orders.*'], join: ['lines.sku'] } };
   await converge(p, file({ 'order.paid': PAID }, TABLES, search));
   p.write(file({}, TABLES, search));
-  assert.deepEqual(summary(await p.plan()), ['remove type order.paid']);
+  assert.deepEqual(summary(await p.plan()), ['remove type order.paid', 'change table public.lines', 'change table public.orders']);
   p.sql("insert into orders (id, status, total) values (1, 'paid', 5)");
   assert.deepEqual(summary(await p.plan('--prune')), ['remove type order.paid']);
   p.sh('rowbell-relay --once');

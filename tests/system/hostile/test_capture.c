@@ -374,7 +374,7 @@ START_TEST(a_detached_partition_captures_nothing_and_is_written_as_before) {
                    "insert into p_1 values (2)");
     ck_assert_str_eq(sql_text(admin, "select string_agg(subject, ' ' order by seq) from rowbell.events"),
                      "p/1 p/11 p/2");
-    ck_assert_int_eq(sql_int(admin, "select count(*) from rowbell.doctor() where subject = 'public.p_2'"), 6);
+    ck_assert_int_eq(sql_int(admin, "select count(*) from rowbell.doctor() where subject = 'public.p_2'"), 1);
     ck_assert_str_eq(sql_text(admin, "select rowbell.unpublish('p')"), "t");
     ck_assert_int_eq(sql_int(admin, "select count(*) from pg_trigger where tgname like '~rowbell%'"), 0);
     ck_assert_int_eq(sql_int(admin, "select count(*) from pg_proc where proname like 'capture\\_1\\_%'"), 0);

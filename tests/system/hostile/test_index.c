@@ -122,7 +122,7 @@ START_TEST(a_table_that_its_owner_may_not_read_becomes_no_document) {
         "select rowbell.add_index('i', '{*.create}', 't1', '{\"target\": \"postgres\", \"columns\": [\"pay\"]}')",
         "select rowbell.subscription_add_as('index', 'i', '{\"types\": [\"*\"], \"target\": \"postgres\"}')",
         ("select rowbell.subscription_add_as('index', 'i', '{\"types\": [\"*\"], \"target\": \"postgres\"}', "
-         "left(rowbell.caller_ticket(), 64) || 'postgres')"),
+         "ticket => left(rowbell.caller_ticket(), 64) || 'postgres')"),
     };
     for (size_t i = 0; i < sizeof refused / sizeof *refused; i++) {
         const char *state = sql_error(mallory, refused[i]);
