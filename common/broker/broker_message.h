@@ -23,6 +23,7 @@ struct broker_fault {
     char text[500];      // one line for people, without secrets
     bool of_destination; // the broker works, and other topics may too
     bool disturbs;       // with of_destination: other messages of the batch had to be sent again
+    uint64_t ends_in_ms; // if the cause ends by itself at a known time, else 0
 };
 
 struct broker_message {

@@ -129,6 +129,7 @@ static void batch_answer(const struct batch *batch, const struct broker_fault *f
         }
         outcome.error = why ? why->text : nullptr;
         outcome.of_destination = why && why->of_destination;
+        outcome.within_ms = why ? why->ends_in_ms : 0;
         outcome.after_ms =
             fault ? 0 : destinations_learn(destinations, &send->message, send->route, batch->took_ms, now_ms);
         send->done(send->done_arg, &outcome);

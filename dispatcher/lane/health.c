@@ -72,7 +72,8 @@ static void on_fault(struct health *health, const struct attempt_outcome *outcom
     } else if (health->state == HEALTH_PROBING || ++health->faults >= HEALTH_FAULTS) {
         health->probe_wait_ms = health->state == HEALTH_PROBING ? MIN(health->probe_wait_ms * 2, HEALTH_PROBE_MOST_MS)
                                                                 : HEALTH_PROBE_FIRST_MS;
-        health->probe_ms = now_ms + jitter_ms(health->probe_wait_ms, 0.2, unit);
+        uint64_t wait_ms = jitter_ms(health->probe_wait_ms, 0.2, unit);
+        health->probe_ms = now_ms + (outcome->within_ms > 0 ? MIN(wait_ms, outcome->within_ms) : wait_ms);
         health->state = HEALTH_FAILING;
         health->was_split = false;
         health->excuses = 0;

@@ -139,6 +139,9 @@ static enum job_fate fate_of_failure(struct job *job, const struct attempt_outco
     // Lost and manual attempts use no step of the schedule.
     int failures = MAX(job->end.attempt - job->claim.uncounted, 1);
     bool again = retry_schedule_next(&job->version->schedule, failures, outcome->after_ms, unit, &job->end.delay_ms);
+    if (outcome->within_ms > 0) {
+        job->end.delay_ms = MIN(job->end.delay_ms, outcome->within_ms);
+    }
     return again ? JOB_WAITING : JOB_POISONED;
 }
 

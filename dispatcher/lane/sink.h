@@ -61,6 +61,7 @@ struct attempt_outcome {
     enum verdict verdict;
     enum attempt_class class;
     uint64_t after_ms;         // with VERDICT_RETRY: what the receiver asked for (Retry-After), 0 if nothing
+    uint64_t within_ms;        // with VERDICT_RETRY: the cause ends then, so no retry or probe waits longer; or 0
     bool unsent;               // no attempt is recorded: the claim is given back, and the queue waits after_ms
     bool is_refused;           // it failed on our side, before it tried the receiver, whose health stays as it is
     bool is_declined;          // a 3xx or 4xx that is retried, and says nothing about the receiver's load

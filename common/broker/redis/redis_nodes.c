@@ -96,6 +96,7 @@ static bool is_not_offered(const redisReply *reply) {
                               node->host.name, node->host.port, reply->integer,
                               counts ? "it lately had" : "--wait-replicas asks for", node->awaited);
         batch->fault.code = CODE_TOO_FEW_REPLICAS;
+        batch->fault.ends_in_ms = counts ? redis_replicas_grace_ms(&node->host, clock_ms()) : 0;
     }
     freeReplyObject(reply);
     return ok;

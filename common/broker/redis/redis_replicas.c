@@ -82,3 +82,10 @@ unsigned redis_replicas_confirmed(const struct broker_host *host, unsigned confi
     }
     return unlock_primary(primary);
 }
+
+uint64_t redis_replicas_grace_ms(const struct broker_host *host, uint64_t now_ms) {
+    struct primary *primary = lock_primary(host);
+    uint64_t end_ms = primary->short_ms > 0 ? MAX(primary->short_ms + REDIS_REPLICA_GRACE_MS, now_ms + 1) : now_ms;
+    unlock_primary(primary);
+    return end_ms - now_ms;
+}

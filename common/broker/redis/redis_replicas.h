@@ -16,3 +16,5 @@ unsigned redis_replicas_awaited(const struct broker_host *host, const char *info
 unsigned redis_replicas_to_recount(const struct broker_host *host, uint64_t now_ms);
 // Notes the answer to a WAIT. Returns how many replicas count then.
 unsigned redis_replicas_confirmed(const struct broker_host *host, unsigned confirmed, uint64_t now_ms);
+// Returns in how long the replicas that fall short stop counting. 0 if none does.
+uint64_t redis_replicas_grace_ms(const struct broker_host *host, uint64_t now_ms);

@@ -145,6 +145,10 @@ START_TEST(a_silent_replica_holds_deliveries_up_for_a_while) {
     expect_status(RUN("subscription", "test", "hasty", LOOPBACK), 0);
     sql_wait(conn, 3 * REDIS_REPLICA_GRACE_MS, "select count(*) = 0 from rowbell.job_states");
     expect_sql("select max(started_at) - min(started_at) > '25 s' from rowbell.attempts", "t");
+    // The backoff alone would often wait for another 30 s.
+    expect_sql("select max(started_at) - min(started_at) filter (where code = 'too_few_replicas') < '40 s' "
+               "from rowbell.attempts",
+               "t");
     kill(pid, SIGCONT);
 }
 
