@@ -65,6 +65,7 @@ START_TEST(life_cycle_announces_each_outage_once) {
     ck_assert_str_eq(announced(), "recovered erp http_5xx");
     ck_assert_str_eq(announced(), "");
 
+    sql_run(admin, "update rowbell.subscription_state set resumed_at = now() - interval '1 hour'");
     fail_between("20 min", "0");
     ck_assert_str_eq(announced(), "failing erp http_5xx");
     succeed();
