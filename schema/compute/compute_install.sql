@@ -60,7 +60,8 @@ exception
     problem := concat_ws(': ', sqlerrm, case
       when sqlstate in ('42883', '42704') then 'check the types, and write what is not built in with its schema'
       when sqlstate = '42P16' then 'a field is one value: put several in jsonb_build_object'
-      when sqlerrm like 'relation % does not exist' then 'write a table''s name in the database, not its published name'
+      when sqlerrm like 'relation % does not exist'
+        then 'write a table''s name in the database, not its published name, right after FROM or JOIN and without ONLY'
       when hint <> '' then hint
       when sqlstate in ('42702', '42703')
         then 'write a column of the root as new.NAME, and a text in single quotes, within double ones in YAML' end);

@@ -81,5 +81,5 @@ return coalesce(
     || rowbell.headers_redirected(settings, changes || jsonb_build_object('url', new_settings -> 'url')),
   rowbell.destination_change(settings, new_settings) || (
     select min(format(', for which the stored credentials are not used: give %s again, or remove %s',
-                      key, rowbell.option_parts() ->> key))
+                      replace(key, 'client_key', 'client_certificate and client_key'), rowbell.option_parts() ->> key))
       from unnest(rowbell.secret_settings()) key where settings ? key and new_settings ? key and not changes ? key));

@@ -6,7 +6,9 @@ import { root } from '../../../support/world.mjs';
 import { assertTestExists, HINTS_FOLLOWED, HINTS_NOT_FOLLOWED } from './elsewhere.mjs';
 import { ALONE, IN_TURN } from './refused_commands.mjs';
 import { ENTRIES } from './refused_entries.mjs';
+import { INPUT } from './refused_input.mjs';
 import { ROLES, STATEMENTS } from './refused_statements.mjs';
+import { STATES } from './refused_states.mjs';
 import { openSession, openSite } from './site.mjs';
 
 /**
@@ -64,10 +66,12 @@ test('refused statements and entries', async t => {
   }
 });
 
-test('refused commands', async t => {
-  const site = await openSite(t);
-  for (const [key, row] of IN_TURN) await t.test(key, () => follow(site, key, row));
-});
+for (const [name, rows] of Object.entries({ commands: IN_TURN, input: INPUT, states: STATES })) {
+  test(`refused ${name}`, async t => {
+    const site = await openSite(t);
+    for (const [key, row] of rows) await t.test(key, () => follow(site, key, row));
+  });
+}
 
 test('refusals that need a database of their own', async t => {
   for (const [key, row] of ALONE) await t.test(key, async t => follow(await openSite(t), key, row));

@@ -9,7 +9,7 @@ import { as, asSuperuser, printed, processes, sell, source } from './site.mjs';
 const RELAY = 'rowbell-relay --once';
 const LAST = `$(psql -qAtc "select max(seq) from rowbell.events where subject = 'orders/1'")`, FIRST = LAST.replace('max', 'min');
 /** @type {(text: string, command: string) => Step} */
-const withFile = (text, command) => site => {
+export const withFile = (text, command) => site => {
   site.write(text);
   return command;
 };
@@ -24,14 +24,14 @@ const lists = name => async (site, said) => {
 /** A command with a mistyped name, which the list shows. @type {(line: string, name: string) => object} */
 const mistyped = (line, name) => ({ refused: line.replace(name, `${name}x`), then: [lists(name)], instead: [line] });
 /** A command that succeeds with a further flag. @type {(line: string, more: string) => object} */
-const needs = (line, more) => ({ refused: line, instead: [`${line} ${more}`] });
+export const needs = (line, more) => ({ refused: line, instead: [`${line} ${more}`] });
 /** One that succeeds without its last words. @type {(line: string, more: string) => object} */
-const drops = (line, more) => ({ refused: `${line} ${more}`, instead: [line] });
+export const drops = (line, more) => ({ refused: `${line} ${more}`, instead: [line] });
 const erase = (/** @type {string} */ lines) => `rowbell event erase --scope a --yes --force --text-file <(printf '${lines}')`;
-const imported = (/** @type {string} */ text, flags = '') => `rowbell endpoint import --dry-run --type 'order.*' ${flags} - <<'END'\n${text}\nEND`;
-const SECRET = `whsec_${'a'.repeat(42)}A=`, TITLES = 'customer,url,secret', LINE = `a,${NOWHERE},${SECRET}`;
+export const imported = (/** @type {string} */ text, flags = '') => `rowbell endpoint import --dry-run --type 'order.*' ${flags} - <<'END'\n${text}\nEND`;
+export const SECRET = `whsec_${'a'.repeat(42)}A=`, TITLES = 'customer,url,secret', LINE = `a,${NOWHERE},${SECRET}`;
 /** A file that plan accepts after a correction. @type {(bad: string, good: string) => object} */
-const yaml = (bad, good) => swap(text => withFile(`subscriptions:\n  w:\n    kind: worker\n    scope: a\n    ${text}`, 'rowbell plan || [ $? = 5 ]'), bad, good);
+export const yaml = (bad, good) => swap(text => withFile(`subscriptions:\n  w:\n    kind: worker\n    scope: a\n    ${text}`, 'rowbell plan || [ $? = 5 ]'), bad, good);
 /** Runs a statement in psql, whose warnings a step returns. @type {(sql: string) => string} */
 const inPsql = sql => `rowbell --version; psql -qAtX -v ON_ERROR_STOP=1 -c "${sql}"`;
 /** Starts a program, and waits for its heartbeat. @type {(program: string, variables?: object) => Step} */

@@ -20,6 +20,9 @@ const WORKER = { kind: 'worker', types: ['order.paid'], scope: 'a' };
 const OAUTH = { oauth_token_url: NOWHERE, oauth_client_id: 'id', oauth_client_secret: 'secret' };
 const ENGINE = { target: 'opensearch', url: NOWHERE }, QUEUE = { url: 'https://127.0.0.1:1/123456789012/orders', region: 'local' };
 const TRACK = { track: true }, SUM = { n: 'select count(*) from lines l where l.order_id = new.id' };
+const UNLINKED = { n: 'select count(*) from lines where sku = new.tenant' }, LEADER = { from: 'orders', columns: ['total'], ...TRACK };
+const ANNS = [as('ann', call(`declare_type('a.b')`))], ANNS_SOURCE = as('ann', call(`set_type_source('a.b', '{"from": "orders", "columns": ["total"]}')`));
+const STEP = 'alter table orders add step text';
 const AUTHORS = ['create table users (id int primary key, name text); alter table orders add buyer int', publish('users', { webhook: true })];
 const view = (/** @type {string} */ name, /** @type {object} */ keys) => call(`set_type_source('${name}', ${json(keys)})`);
 
@@ -54,7 +57,32 @@ export const ENTRIES = [
     cause: ['grant select on orders to ann; alter table orders enable row level security'], refused: as('ann', call(index('orders.*'))),
     then: [asSuperuser('alter role ann bypassrls')] }],
 
+  ['send them in an Authorization header', webhook({ url: 'https://a:b@127.0.0.1:1/' }, { url: NOWHERE, headers: { Authorization: 'Basic YTpi' } })],
+  ['give body or bodies', webhook({ format: 'template' }, { format: 'template', body: '["{{id}}"]' })],
+  ['write "{{scope}}" in it instead', webhook({ body: '["{{id}}"]', scope_in_body: true }, { body: '["{{scope}}"]' })],
+  ['send {{endpoint.id}} instead', webhook(...['url', 'id'].map(key => ({ url: `${NOWHERE}a`, secret_url: true, body: `["{{endpoint.${key}}}"]` })))],
+  ['unset that too', { cause: [hook({ scope_in_body: true })], ...webhook({ follow_types: true }, { follow_types: true, scope_in_body: null }) }],
+  ['or set or unset body or bodies in the same change', {
+    cause: [hook({ types: ['order.paid'], body: '["{{id}}"]' })], refused: hook({ follow_types: true }), then: [call(`set_type_body('order.paid', '["{{id}}"]')`)] }],
+  ['name another header for that with signature_header', webhook(...[{}, { signature_header: 'X-Signature' }].map(keys => ({ signature: 'timestamp', standard_headers: true, ...keys })))],
+  ['give a new one with this change', webhook(...[{}, { secret: 'plain:a-new-secret-of-some-length' }].map(keys => ({ url: NOWHERE, signature: 'secret', signature_header: 'X-Token', ...keys })))],
+  ['If not, declare or publish it first', { refused: hook({ types: ['order.paidd'] }), then: [call(`declare_type('order.paidd', webhook => true)`)] }],
+  ['Add it to the table\'s option include', {
+    refused: hook({ types: ['orders.update'], condition: '$.new.views > 1' }), then: [table('orders', { include: ['status', 'total', 'views'] })] }],
+  ['Or choose the types of one kind', {
+    cause: [call('set_stream(false)'), `create table teams (id text primary key); create table shops (id text primary key);
+      alter table orders add foreign key (tenant) references teams; alter table lines add foreign key (sku) references shops`, table('lines', { scope: 'sku' })],
+    ...webhook({ types: ['orders.*', 'lines.*'] }, { types: ['orders.*'] }) }],
+  ['declare it with --example', {
+    warned: call(`preview_body('hook', type => 'order.paid')`), then: [call(`set_type_schema('order.paid', null, '{"total": 1}')`)] }],
+  ['leave out seconds, years and commands', swap(cron => call(`add_schedule('s', '${cron}', 'order.paid')`), '0 0 3 * * *', '0 3 * * *')],
+  ['give the zone separately', swap(more => call(`add_schedule('s', ${more}, type => 'order.paid')`), `'TZ=Europe/Oslo 0 3 * * *'`, `'0 3 * * *', zone => 'Europe/Oslo'`)],
+
   // brokers and indexes
+  ['set the analyzer in the search engine', indexed({ ...ENGINE, language: 'german' }, ENGINE)],
+  ['run rowbell table set public.stars --include', {
+    cause: [publish('stars')], refused: call(index('orders.*', { join: ['stars.id'] })),
+    then: [(_, said) => table('stars', { include: /--include ([\w,]+)/.exec(said)?.[1].split(',') })] }],
   ['as the options user and password', broker('nats', { url: 'nats://a:b@127.0.0.1:1' }, { user: 'a', password: 'b' })],
   ['a user needs a password', broker('nats', { user: 'a' }, { user: 'a', password: 'b' })],
   ['put a dot between {scope} and other placeholders', broker('kafka', { topic: 'app.{scope}{table}' }, { topic: 'app.{scope}.{table}' })],
@@ -89,7 +117,7 @@ export const ENTRIES = [
     cause: [...AUTHORS, 'alter table orders add foreign key (buyer) references users, add seller int references users'], refused: source({ join: ['users.name'] }),
     instead: [(_, said) => source({ join: [`${/write (users\(\w+\))/.exec(said)?.[1]}.name`] })] }],
   ['leave out becomes or operations', type({ becomes: { status: 'paid' }, operations: ['delete'] }, { becomes: { status: 'paid' } })],
-  ['Write several values as [a, b]', { cause: ['alter table orders add step text'], ...type({ becomes: { step: 'a, b' } }, { becomes: { step: ['a', 'b'] } }, { becomes: { step: ['a, b'] } }) }],
+  ['Write several values as [a, b]', { cause: [STEP], ...type({ becomes: { step: 'a, b' } }, { becomes: { step: ['a', 'b'] } }, { becomes: { step: ['a, b'] } }) }],
   ['use operations instead', {
     cause: ['alter table orders add gone boolean', table('orders', { soft_delete: 'gone' })], ...type({ becomes: { gone: true } }, { operations: ['delete'] }) }],
   ['`timestamps: utc`', type({ columns: ['due'] }, { columns: ['due'], timestamps: 'utc' }, { columns: ['due'], timestamps: 'local' })],
@@ -110,8 +138,83 @@ export const ENTRIES = [
   ['name one that has `from` and `track`', { cause: [source()], refused: view('order.paid', { of: 'order.saved' }), then: [call(`set_type_source('order.saved', null)`), source(TRACK)] }],
   ['use a $ref such as #/$defs/name', swap(schema => call(`set_type_schema('order.paid', ${json(schema)})`),
     { $defs: { name: { $anchor: 'name' } }, $ref: '#name' }, { $defs: { name: {} }, $ref: '#/$defs/name' })],
+  ['name them in `columns`, or write `columns: []`', {
+    cause: [publish('stars', { webhook: true })], warned: view('order.saved', { from: 'stars' }),
+    instead: [view('order.saved', { from: 'stars', columns: [] }), view('order.saved', { from: 'stars', columns: ['order_id'] })] }],
+  ['put it in a list', { cause: [STEP], ...type({ becomes: { step: 'not null' } }, { becomes: { step: { not: null } } }, { becomes: { step: ['not null'] } }) }],
+  ['Use a condition', { cause: ['alter table orders add tags text[]'], ...type({ becomes: { tags: 'a' } }, { condition: '$.new.tags[*] == "a"' }, { becomes: { tags: { not: null } } }) }],
+  ['write users(COLUMN) if a column of orders refers to users. A type', {
+    cause: [...AUTHORS, table('users', { scope: 'name' }), call(`remove_subscription('hook')`), table('orders', { scope: null })], ...type({ scope: 'users.name' }, { scope: 'users(buyer).name' }) }],
+  ['name this one, as in other=users', {
+    cause: [...AUTHORS, 'alter table orders add seller int'], ...type({ join: ['who=users(buyer).name', 'who=users(seller).name'] }, { join: ['who=users(buyer).name', 'other=users(seller).name'] }) }],
+  ['add a foreign key', {
+    cause: ['create table users (id int unique, org int, name text, primary key (org, id)); alter table orders add buyer int', AUTHORS[1]],
+    refused: source({ join: ['users(buyer).name'] }), then: ['alter table orders add foreign key (buyer) references users (id)'] }],
+  ['if every value does', {
+    cause: ['create table notes (id int primary key, owner_id int, owner_type text)', publish('notes', { webhook: true })], refused: source({ join: ['notes[owner_id].id'] }),
+    instead: [(_, said) => source({ join: [`${/write (\S+) with the value/.exec(said)?.[1]}.id`] }), (_, said) => source({ join: [`${/or (\S+) if every/.exec(said)?.[1]}.id`] })] }],
+  ['give it `shared: true` instead', {
+    cause: [`create table teams (id text primary key); alter table orders add foreign key (tenant) references teams;
+      create table notes (id int primary key, order_id int references orders, a text references teams, b text references teams)`, publish('notes', { webhook: true })],
+    refused: source({ join: ['notes.id'] }), then: [table('notes', { shared: true })] }],
+  ...['only lines', 'only public.lines'].map(read => ['without ONLY', type({ compute: { n: SUM.n.replace('lines', read) } }, { compute: SUM })]),
+  ['use tables and immutable functions', type({ compute: { n: 'random() + new.total' } }, { compute: { n: 'abs(new.total)' } })],
+  ['or cast both sides', {
+    cause: [asSuperuser('create extension citext'), 'alter table orders add mail citext'],
+    ...type(...[`new.mail = 'a'`, `new.mail operator(public.=) 'a'`, `new.mail::text = 'a'::text`].map(a => ({ compute: { a } }))) }],
+  ['give its root a scope', {
+    refused: view('order.paid', { from: 'lines', columns: [], compute: { n: 'select count(*) from orders where id = new.order_id' } }),
+    cause: [call(`remove_subscription('hook')`)], then: ['alter table lines add tenant text', table('lines', { scope: 'tenant' })] }],
+  ['use it for one', type(...['lines', 'own'].map(name => ({ compute: { n: `(with ${name} as (select 1) select count(*) from ${name}) + (${SUM.n.replace('lines', 'public.lines')})` } })))],
+  ['grant create on schema', {
+    cause: [asSuperuser('create schema shop; grant usage on schema shop to you; alter table orders set schema shop')],
+    refused: source({ compute: { a: 'new.total + 1' } }), then: [(_, said) => asSuperuser(/grant create .*/.exec(said)?.[0] ?? '')] }],
+  ['begin a comment with --', type({ compute: { a: 'new.total /* net */' } }, { compute: { a: 'new.total -- net' } })],
+  ['write a text in single quotes', type({ compute: { a: 'new.tenant || $$x$$' } }, { compute: { a: `new.tenant || 'x'` } })],
+  ['write one expression or one query, without it', type({ compute: { n: `${SUM.n};` } }, { compute: SUM })],
+  ['name each column, as in new.total', type({ compute: { a: 'to_jsonb(new)' } }, { compute: { a: 'to_jsonb(new.total)' } })],
+  ['write a backslash at the end of a text as chr(92)', type({ compute: { a: `new.tenant || 'a\\'` } }, { compute: { a: `new.tenant || 'a' || chr(92)` } })],
+  ['Write a text as', { refused: source({ compute: { a: 'user' } }), instead: [(_, said) => source({ compute: { a: /text as "(.*?)",/.exec(said)?.[1] } })] }],
+  ['send the time itself', type({ ...TRACK, compute: { late: 'new.due < now()' } }, { ...TRACK, columns: ['due'], timestamps: 'utc' })],
+  ['is only a text, write', {
+    refused: source({ ...TRACK, compute: { a: `new.tenant = 'today'` } }),
+    instead: [(_, said) => source({ ...TRACK, compute: { a: `new.tenant = ${/write (\S+::text)/.exec(said)?.[1]}` } })] }],
+  ['add a join with this name that leads to them', {
+    refused: source({ ...TRACK, compute: UNLINKED }), instead: [(_, said) => source({ ...TRACK, compute: UNLINKED, join: [/as in (\S+?=\w+\.id)/.exec(said)?.[1]] })] }],
+  ['add that to the table\'s option watch', {
+    cause: [table('orders', { watch: ['total'] })], refused: call(`set_type_source_as('order.saved', ${json({ from: 'orders', columns: ['status'], ...TRACK })})`),
+    then: [table('orders', { watch: ['total', 'status'] })] }],
+  ['name another one, which has `from` and `track`', { cause: [source(TRACK)], ...swap(of => view('order.paid', { of }), 'order.paid', 'order.saved') }],
+  ['name order.saved instead', {
+    cause: [source(TRACK), view('order.paid', { of: 'order.saved' }), call(`declare_type('a.b')`)], ...swap(of => view('a.b', { of }), 'order.paid', 'order.saved') }],
+  ['give this type a `from` and a `track` of its own', {
+    cause: [source(TRACK), as('ann', call(`declare_type('a.b')`)), 'grant select on orders to ann'],
+    ...swap(keys => as('ann', view('a.b', keys)), { of: 'order.saved' }, { from: 'orders', columns: ['status'], ...TRACK }) }],
+  ['replace becomes with the condition', {
+    refused: source({ ...TRACK, becomes: { status: 'paid' } }),
+    instead: [(_, said) => source({ ...TRACK, condition: /the condition: (.*)/.exec(said)?.[1] }), call(`set_type_source('order.saved', null)`), source({ becomes: { status: 'paid' } })] }],
+  ['Give the type an `example`', {
+    warned: source({ compute: { a: `jsonb_build_object('n', new.total)` } }),
+    instead: [call(`set_type_schema('order.saved', null, '{"status": "open", "a": {"n": 1}}')`), source({ compute: { a: `jsonb_build_object('n', new.total + 1)` } })] }],
+  ['grant select on public.orders to ann', { cause: ANNS, refused: ANNS_SOURCE, then: [printed(/(grant select .*)/)] }],
+  ['give the type to a role that is exempt', {
+    cause: [...ANNS, 'grant select on orders to ann; alter table orders enable row level security'], refused: ANNS_SOURCE, then: [asSuperuser('alter role ann bypassrls')] }],
+  ['publish it with the columns that it has now', {
+    cause: ['alter table orders add gone boolean', table('orders', { soft_delete: 'gone' }), 'alter table orders drop gone'], refused: source(), then: [table('orders', { soft_delete: null })] }],
+
+  // tables
+  ['To publish one, name it', {
+    cause: ['create table schema_migrations (version text primary key)'], warned: apply({ tables: { 's*': {} } }), instead: [apply({ tables: { 's*': {}, schema_migrations: {} } })] }],
+  ['To publish that table, name it by itself', swap(tables => apply({ tables }),
+    { 's*': { exclude: ['star'] } }, { 's*': { exclude: ['star'] }, stars: {} }, { 's*': { exclude: ['stars'] } })],
 
   // files
+  ['the name is taken: choose another', {
+    cause: [as('ann', call(`declare_type('a.b')`))], ...swap(name => as('ann', apply({ subscriptions: { [name]: { ...WORKER, types: ['a.b'] } } })), 'hook', 'w') }],
+  ['and none is stored: give one', swap(value => apply({ subscriptions: { w: { ...WORKER, kind: 'webhook', url: NOWHERE, headers: { 'X-Key': value } } } }), null, 'a')],
+  ['name a type that has `from` and `track`', {
+    cause: [apply({ types: { 'a.b': LEADER, 'a.c': { of: 'a.b' } } })],
+    ...swap(types => apply({ types: { ...types, 'a.c': { of: 'a.b' } } }, ', prune => true'), {}, { 'a.b': LEADER }) }],
   ['add it to types', swap(types => apply({ types, schedules: { s: { cron: '0 0 * * *', type: 'a.b' } } }), {}, { 'a.b': {} })],
   ['a timer has this key: choose another name', {
     cause: [call(`record_at(now() + '1 day', 'order.paid', 'a', key => 'k')`)], ...swap(name => apply({ schedules: { [name]: { cron: '0 0 * * *', type: 'order.paid' } } }), 'k', 's') }],
