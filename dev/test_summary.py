@@ -45,7 +45,9 @@ def note_tap(program, text, ended_well):
             skips[why or "no reason given"][name] += 1
     for name in re.findall(r"^\s*not ok \d+ - (.*)$", text, re.M) or ["it did not end as it should"] * bad:
         often[program, name] += 1
-    for name, report in re.findall(r"^\s*not ok \d+ - (.*)\n\s+---\n((?:.*\n)*?)\s+\.\.\.$", text, re.M):
+    # A report ends at the indentation of its start. The diff of an assertion has deeper lines of three dots.
+    failures = list(re.finditer(r"^ *not ok \d+ - (.*)\n(?:( +)---\n((?:.*\n)*?)\2\.\.\.\n)?", text, re.M))
+    for name, report in (failure.group(1, 3) for failure in failures if failure[3]):
         lines = re.findall(r"\.test\.mjs(:\d+)", report.partition("stack:")[2])
         error = report.partition("error:")[2].partition(" code: ")[0].replace("|-", "", 1)
         reasons[program, name] = " ".join(lines[-1:] + error.split())[:200]
@@ -54,7 +56,7 @@ def note_tap(program, text, ended_well):
     for line in re.findall(r"^\s*# SHOW (.*)$", text, re.M):  # a diagnostic that is worth reading also after a success
         print(line)
     if bad:
-        show(program, "".join(re.findall(r"^\s*not ok .*\n(?:\s+---\n(?:.*\n)*?\s+\.\.\.\n)?", text, re.M)) or text)
+        show(program, "".join(failure[0] for failure in failures) or text)
     return counts.get("pass", 0), bad
 
 

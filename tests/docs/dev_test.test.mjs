@@ -102,6 +102,18 @@ test('dev/test: its last lines name each failure, also one in a fixture', t => {
     '0 passed, 4 failed, 0 skipped']);
 });
 
+test('dev/test: it shows the whole difference of a failed assertion, also after lines that Node has left out', t => {
+  const run = mkdtempSync(`${tmpdir()}/rowbell-summary-`);
+  t.after(() => rmSync(run, { recursive: true }));
+  const { NODE_TEST_CONTEXT, ...env } = process.env;
+  const failing = `const same = [...Array(50).keys()];
+    require('node:test')('lists', () => require('node:assert').deepStrictEqual([...same, 'came'], [...same, 'wanted']))`;
+  const report = spawnSync(process.execPath, ['--test-reporter=tap', '-e', failing], { encoding: 'utf8', env }).stdout;
+  writeFileSync(`${run}/node-1.tap`, report);
+  const { stdout } = spawnSync('python3', [`${root}dev/test_summary.py`, run], { encoding: 'utf8' });
+  assert.match(stdout, /^ +\.\.\.$.*\+ +'came'\s+- +'wanted'/ms);
+});
+
 test('dev/test: a program that --fail-fast has stopped is skipped, but only beside one that failed', t => {
   const run = mkdtempSync(`${tmpdir()}/rowbell-summary-`);
   t.after(() => rmSync(run, { recursive: true }));
