@@ -31,10 +31,11 @@ export function guide(t, page, files) {
   // The Python of the tests and Debian's Ruby have the frameworks, whatever else is on the PATH.
   mkdirSync(`${home}/bin`);
   symlinkSync(process.execPath, `${home}/bin/node`);
+  symlinkSync('/usr/bin/ruby', `${home}/bin/ruby`);
   const { hostname, port, username, password } = new URL(server);
   const env = { ...process.env, HOME: home, PGHOST: hostname, PGPORT: port, PGUSER: username, PGPASSWORD: password, npm_config_offline: 'true',
     npm_config_update_notifier: 'false', PYTHONPATH: `${root}python`, PYTHONDONTWRITEBYTECODE: '1',
-    PATH: `${home}/bin:${dirname(process.env.ROWBELL_TEST_PYTHON)}:${bin}/cli:${bin}/relay:${process.env.ROWBELL_TEST_PG_BIN}:/usr/bin:${process.env.PATH}` };
+    PATH: `${home}/bin:${dirname(process.env.ROWBELL_TEST_PYTHON)}:${bin}/cli:${bin}/relay:${process.env.ROWBELL_TEST_PG_BIN}:${process.env.PATH}` };
   delete env.NODE_TEST_CONTEXT; // with it, `node --test` runs no files
 
   const app = {
