@@ -22,7 +22,6 @@ function configure({ env, folder }) {
 
 const changed = (key, op, subject, texts) =>
   ({ type: 'issue.changed', key, op, object: { subject, journals: texts.map(notes => ({ notes })) } });
-const gone = (key, subject) => ({ type: 'issue.changed', key, op: 'delete', object: { subject }, omitted: ['journals'] });
 
 test('Redmine: each project gets its own issues, with their notes', async t => {
   const site = await openSite(t), ruby = configure(site);
@@ -76,14 +75,14 @@ test('Redmine: each project gets its own issues, with their notes', async t => {
   });
   await t.test('an issue that moves leaves one customer, who sees nothing of its new state', async () => {
     await api('PUT', 'issues/1', { issue: { project_id: acme, subject: 'Leak at Acme', notes: 'Moved' } });
-    await site.expectWebhooks({ globex: [gone('1', 'Leak')], acme: [changed('1', 'create', 'Leak at Acme', ['Moved'])] });
+    await site.expectWebhooks({ globex: [changed('1', 'delete', 'Leak', [])], acme: [changed('1', 'create', 'Leak at Acme', ['Moved'])] });
   });
   await t.test('an issue is deleted with its notes', async () => {
     await api('DELETE', 'issues/1');
-    await site.expectWebhooks({ acme: [gone('1', 'Leak at Acme')] });
+    await site.expectWebhooks({ acme: [changed('1', 'delete', 'Leak at Acme', ['Moved'])] });
   });
   await t.test('the issues of a deleted project still reach its customer', async () => {
     await api('DELETE', 'projects/acme');
-    await site.expectWebhooks({ acme: [gone('2', 'Crash at start')] });
+    await site.expectWebhooks({ acme: [changed('2', 'delete', 'Crash at start', ['Seen twice', 'Fixed', 'Closed'])] });
   });
 });
