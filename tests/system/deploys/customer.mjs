@@ -29,10 +29,13 @@ export async function addCustomer(site) {
     for (let cursor; cursor !== null;) cursor = (await call('replay', { endpoint }, { cursor })).next_cursor;
   }
 
+  // The customer's log also has the removed endpoints of earlier stories.
+  const hasArrived = ({ endpoint_id, state }) => endpoint_id === endpoint && state === 'delivered';
+
   async function check(expected) {
     const { data: logged } = await call('list_events', {});
     const got = new Map(site.requests.filter(({ path }) => path === '/customer').map(({ body }) => [body.id, body]));
-    assert.deepEqual(logged.filter(({ id, deliveries }) => deliveries[0].state === 'delivered' && !got.has(id)), []);
+    assert.deepEqual(logged.filter(({ id, deliveries }) => deliveries.some(hasArrived) && !got.has(id)), []);
     assert.deepEqual(expected.filter(({ id, type, data }) => !type.startsWith('rowbell.') && data.key !== '' && !got.has(id)), []);
     assert.deepEqual([...got.values()].filter(({ data }) => Object.keys({ ...data.old, ...data.new }).some(name => name !== 'status')), []);
     const listed = new Set();
