@@ -52,12 +52,15 @@ static bool is_marked(json_object *step, const char *key) {
 // Runs a statement that takes a document, a flag and a setting. *ret_steps is owned.
 [[nodiscard]] static bool ask(struct cli *cli, const struct db_statement *statement, json_object *document, bool flag,
                               const char *setting, json_object **ret_steps, struct error *ret_error) {
+    // A plan's time grows with the file, and it locks no table of the application.
+    const char *limit =
+        statement == &sql_plan ? "select pg_catalog.set_config('statement_timeout', '10min', true)" : nullptr;
     PGresult *result;
-    if (!cli_query(cli, statement,
-                   DB_VALUES(json_object_to_json_string_ext(document, JSON_C_TO_STRING_PLAIN), flag ? "true" : "false",
-                             option_given(cli, "adopt") ? "true" : "false", cli->search_path, setting,
-                             option_given(cli, "drop-jobs") ? "true" : "false"),
-                   &result, ret_error)) {
+    if (!cli_query_after(cli, limit, statement,
+                         DB_VALUES(json_object_to_json_string_ext(document, JSON_C_TO_STRING_PLAIN),
+                                   flag ? "true" : "false", option_given(cli, "adopt") ? "true" : "false",
+                                   cli->search_path, setting, option_given(cli, "drop-jobs") ? "true" : "false"),
+                         &result, ret_error)) {
         return false;
     }
     *ret_steps = result_json_parse(PQgetvalue(result, 0, 0), json_type_array, ret_error);

@@ -33,7 +33,7 @@ void cli_follow_urls(const struct cli *cli, const char **ret_url, const char **r
 // The same with bitmap scans allowed, which a BRIN index needs.
 [[nodiscard]] bool cli_query_brin(struct cli *cli, const struct db_statement *statement, int value_count,
                                   const char *const *values, PGresult **ret_result, struct error *ret_error);
-// Like cli_query, after a statement that changes a setting for the transaction.
+// Like cli_query, after a statement that changes a setting for the transaction, unless that is NULL.
 [[nodiscard]] bool cli_query_after(struct cli *cli, const char *setting, const struct db_statement *statement,
                                    int value_count, const char *const *values, PGresult **ret_result,
                                    struct error *ret_error);

@@ -193,7 +193,7 @@ create or replace function rowbell.plan_rehearsed(
 returns rowbell.plan_step[]
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 declare
-  give_up constant timestamptz := clock_timestamp() + interval '20 s';   -- the CLI ends a statement after 30 s
+  give_up constant timestamptz := clock_timestamp() + interval '20 s';   -- other changes of the setup wait meanwhile
   tried   rowbell.plan_step[] := '{}'::rowbell.plan_step[];
   step    rowbell.plan_step;
   reason  text;

@@ -228,3 +228,11 @@ test('deploy: a rehearsal waits for a migrate that only renews the grants', SLOW
   p.write(file('posts: ', 'a: {kind: worker, types: posts.*}'));
   assert.match((await p.exits(5, 'plan')).error, /not tried out, because another transaction/);
 });
+
+test('a plan may take longer than the 30 s of other statements', SLOW, async t => {
+  const p = await project(t, `${SHOP};
+    create function nap() returns trigger language plpgsql as 'begin perform pg_sleep(31); return null; end'`);
+  psql(p.superuserUrl, 'create trigger nap after insert on rowbell.published execute function public.nap()');
+  p.write(file('orders: {}'));
+  assert.deepEqual(summary(await p.plan()), ['add table public.orders']);
+});
