@@ -349,3 +349,17 @@ test('the work for an object does not grow with the backlog', HANG, async t => {
     assert.ok(work[1] < 20 * work[0], work.join(' and '));
   }
 });
+
+test('a builder leaves no job for a stream that is turned off meanwhile', HANG, async t => {
+  const p = await shop(t), builder = new pg.Client(p.superuserUrl);
+  builder.on('error', () => {}); // the database is dropped first
+  await builder.connect();
+  t.after(() => builder.end());
+  await builder.query(`begin; select rowbell.object_stream(o, array[rowbell.object_change_of(null, 1, '7', scope => 'a')], false)
+                         from rowbell.object_types o`);
+  assert.throws(() => p.sql("set lock_timeout = '10ms'; select rowbell.set_stream(false)"), /lock timeout/);
+  await builder.query('commit');
+  assert.equal(p.sql('select count(*) from rowbell.jobs'), '1');
+  p.sql('select rowbell.set_stream(false)');
+  assert.equal(p.sql('select count(*) from rowbell.jobs'), '0');
+});
