@@ -100,8 +100,10 @@ export async function webhooksStayOutside(stack) {
     await stack.application("select rowbell.record('compose.probe', 'probe/1', '{}', 'acme')");
     await until('each is tried', SOON_MS, async () =>
         await stack.application('select count(distinct subscription) from rowbell.attempt_log()') === String(added.length));
+    // On a busy machine, the first lookup of a name can time out.
+    await until('four are refused', SOON_MS, async () =>
+        Number(await stack.application("select count(distinct subscription) from rowbell.attempt_log() where class = 'egress_denied'")) >= 4);
     assert.equal(await stack.application("select count(*) from rowbell.attempt_log() where class not in ('egress_denied', 'dns')"), '0');
-    assert.ok(Number(await stack.application("select count(*) from rowbell.attempt_log() where class = 'egress_denied'")) >= 4);
     await stack.application(added.map((name) => `select rowbell.remove_subscription('${name}')`).join(';'));
 }
 
