@@ -175,6 +175,10 @@ export class Story {
     for (const [flags, includes] of [[`--from ${this.#release.name} --columns views`, true], ['--unset from', false]]) {
       this.trace.push(`-- type declare ${flags}`);
       await this.#besideWriters(this.#run(`rowbell type declare order.seen ${flags}`));
+      if (!includes) { // a change that waited to be built has kept the column
+        await this.#settle();
+        await this.#apply();
+      }
       assert.deepEqual(await site.admin(`select 'views' = any (include) as includes from rowbell.published
                                           where name = '${this.#release.name}'`), [{ includes }]);
       await site.shell('rowbell plan');
