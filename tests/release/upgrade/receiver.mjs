@@ -61,12 +61,6 @@ export class Receiver {
       .map(({ event }) => `${event.type} ${event.subject}`);
   }
 
-  // Forgets up to this many events that a webhook had already got.
-  forgetRepeats(most) {
-    const keys = this.requests.map(({ webhook, status, event }) => JSON.stringify([webhook, status, event]));
-    this.requests = this.requests.filter((_, index) => keys.indexOf(keys[index]) === index || most-- <= 0);
-  }
-
   async #answer(request, response) {
     const { headers, url } = request;
     const [, webhook] = url.split('/');

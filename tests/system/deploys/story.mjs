@@ -169,20 +169,22 @@ export class Story {
     return until(command, () => this.site.shell(command).catch(error => assert.match(error.stderr, /lock/)), PATIENCE);
   }
 
-  // The table includes `views` for as long as the type needs it, and the file's plan stays empty.
+  // The table includes `views` for as long as the type or a waiting change needs it, and the file's plan stays empty.
   async #declareByCommand() {
-    const { site } = this;
-    for (const [flags, includes] of [[`--from ${this.#release.name} --columns views`, true], ['--unset from', false]]) {
+    const { site } = this, { name } = this.#release;
+    const declare = flags => {
       this.trace.push(`-- type declare ${flags}`);
-      await this.#besideWriters(this.#run(`rowbell type declare order.seen ${flags}`));
-      if (!includes) { // a change that waited to be built has kept the column
-        await this.#settle();
-        await this.#apply();
-      }
-      assert.deepEqual(await site.admin(`select 'views' = any (include) as includes from rowbell.published
-                                          where name = '${this.#release.name}'`), [{ includes }]);
+      return this.#run(`rowbell type declare order.seen ${flags}`);
+    };
+    const expect = async includes => {
+      assert.deepEqual(await site.admin(`select 'views' = any (include) as includes from rowbell.published where name = '${name}'`), [{ includes }]);
       await site.shell('rowbell plan');
-    }
+    };
+    await this.#besideWriters(declare(`--from ${name} --columns views`));
+    await expect(true);
+    await this.#settle();
+    await declare('--unset from');
+    await expect(false);
   }
 
   // What a dispatcher does every few seconds. The lock waits for one that is doing it.
@@ -301,9 +303,7 @@ export class Story {
       [hook, 'batched', 'legacy', 'paid', 'shaped', this.#customer.endpoint, ...hasObjects ? ['objects'] : [],
         ...isTracked ? ['tracked'] : []].sort());
     assert.deepEqual(this.#got('/shaped').filter(({ order, to }) => order === '' || to && to !== site.shapedUrl), []);
-    // On a busy machine, the receiver can miss a time limit.
-    assert.deepEqual(await site.admin(`select a.class, a.error from rowbell.attempts a join rowbell.subscriptions s on s.id = a.subscription_id
-      where s.name = 'shaped' and a.class not in ('delivered', 'timeout', 'lost') and (a.code ~ '_timeout$') is not true`), []);
+    assert.deepEqual(await site.admin("select name from rowbell.subscription_health where name = 'shaped' and last_failure_at is not null"), []);
     await this.#customer.check(this.#got('/copy'));
 
     assert.deepEqual(await site.admin(`select e.subject, e.scope from unnest('{${site.requests.map(({ body }) => body.id)}}'::uuid[]) as id
