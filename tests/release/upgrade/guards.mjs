@@ -18,7 +18,8 @@ export async function assertGuardsHold(shop) {
   assert.match(stranger.errors, new RegExp(ENVIRONMENT));
   await assert.rejects(shop.rowbell('admin', 'subscription test copied'), /\bcopy\b|\bwas copied\b/);
   assert.deepEqual(await shop.values('postgres', `
-    select name from rowbell.subscriptions where rowbell.hidden_is_sealed(settings) order by 1`), ['chat', 'copied', 'queue', 'tuned']);
+    select name from rowbell.subscriptions where rowbell.hidden_by_purpose(settings, with_plain => false) <> '{}' order by 1`),
+  ['chat', 'copied', 'queue', 'tuned']);
 }
 
 // Opens a form of schema 58, and seals its text for another purpose. It uses none of today's code, so the result is
