@@ -83,6 +83,26 @@ START_TEST(a_reader_of_all_tables_cannot_act_as_another_role) {
 }
 END_TEST
 
+START_TEST(each_function_with_a_ticket_refuses_a_forged_one) {
+    set_up();
+    sql_run(admin,
+            "create function pg_temp.answer(call text) returns text language plpgsql as $$ begin "
+            "  execute call; return 'no error'; exception when others then return sqlerrm; end $$;"
+            "create temp table answers as select f.proname, pg_temp.answer(format('select rowbell.%I(%s)', "
+            "  f.proname, (select string_agg(case when a.name = 'ticket' then $$repeat('0', 64) || user$$ "
+            "                  else 'null::' || a.type::regtype end, ', ' order by a.ordinality) "
+            "    from unnest(f.proargtypes::oid[], f.proargnames[:f.pronargs]) with ordinality a (type, name)))) "
+            "  from pg_proc f "
+            " where f.pronamespace = 'rowbell'::regnamespace and f.prosecdef and 'ticket' = any (f.proargnames)");
+    ck_assert_str_eq(sql_text(admin, "select count(*) > 50 from answers"), "t");
+    // With NULL arguments, these two return before they read anything.
+    const char *others = sql_text(admin, "select string_agg(proname || ': ' || answer, '; ' order by proname) "
+                                         "from answers where answer <> 'rowbell: the ticket is not valid'");
+    ck_assert_str_eq(others, "former_rows: no error; track_unseen: no error");
+    tear_down();
+}
+END_TEST
+
 START_TEST(the_callers_search_path_does_not_decide) {
     set_up();
     sql_run(admin, sql_of("create schema bens authorization %s", PQuser(ben)));
@@ -170,6 +190,7 @@ END_TEST
 static void add_tests(Suite *suite) {
     TCase *tcase = suite_case(suite, "caller", 60);
     tcase_add_test(tcase, a_reader_of_all_tables_cannot_act_as_another_role);
+    add_long_test(tcase, each_function_with_a_ticket_refuses_a_forged_one);
     add_long_test(tcase, the_callers_search_path_does_not_decide);
     add_long_test(tcase, a_ticket_is_valid_once_in_its_own_transaction);
     add_long_test(tcase, an_open_cursor_does_not_give_its_ticket_away);
