@@ -65,7 +65,7 @@ async function measure(run) {
     };
     const startMs = Date.now();
     // timeout signals the whole process group, so that the benchmark stops its servers.
-    const child = spawn('timeout', ['--verbose', '30m', `${root}dev/bench`, ...command.split(' ')],
+    const child = spawn('timeout', ['--verbose', '1h', `${root}dev/bench`, ...command.split(' ')],
         { stdio: ['ignore', 'pipe', 'inherit'] });
     const stop = () => child.kill();
     process.once('exit', stop);
